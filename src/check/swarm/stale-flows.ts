@@ -3,6 +3,7 @@
 import { formatIp, formatIpPort } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { oldEntryFault } from "../../inspect/causes/conntrack.ts";
+import { takenPortFault } from "../../inspect/causes/published-port.ts";
 import { EXPIRE_CONNECTIONS } from "../../inspect/causes/real-server.ts";
 import { evidenceText } from "../../inspect/failure/mismatch.ts";
 import { tiedFlowFault } from "../../inspect/swarm/causes/backend.ts";
@@ -67,7 +68,10 @@ function checkHost(lab: Lab, { name, machine: { hostNs } }: ClusterNode): Partia
       .map(({ nat }) => nat!.minAddr);
     const isRelayed = server === address && relayed.some((one) => one.port === port);
     if (targets.length === 0 || targets.includes(server) || isRelayed || !mayContinue(lab, flow)) return [];
-    const cause = oldEntryFault(hostNs, port, formatIp(targets[0]), formatIp(server));
+    // Only such entries keep gossip alive if a service publishes its port, so they must stay.
+    const cause =
+      takenPortFault(lab, lab.orchestrators.nodes(), { port, protocol: "udp" }) ??
+      oldEntryFault(hostNs, port, formatIp(targets[0]), formatIp(server));
     return { ends: [name], problem: flowText(flow), cause };
   });
   return { findings: distinct(findings, evidenceText), warnings: unknownFlowWarnings(lab, hostNs) };

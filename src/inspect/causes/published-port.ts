@@ -1,34 +1,22 @@
 /** A service publishes a port that the nodes need for each other, so the rule for its clients takes their packets too. */
 
+import type { Lab } from "../../lab/lab.ts";
 import { protocolOf } from "../../lab/network/wire-packet.ts";
+import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { matchedRules } from "../../lab/rules/view.ts";
+import { firstResult } from "../../util/first-result.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 
-export function publishedClusterPortFault({
-  lab,
-  nodes,
-  connection,
-  wire,
-  packets,
-  packet,
-}: Failure): Fault | null {
-  const isNode = (machine: string): boolean => nodes.some(({ name }) => name === machine);
-  const isDirect = connection.at.netns === "host" && isNode(connection.at.machine);
-  const calls = [
-    ...(isDirect ? [{ port: connection.dport, protocol: connection.protocol, path: packets[0].path }] : []),
-    ...(wire.isTunnel ? [{ port: wire.dport, protocol: protocolOf(wire), path: packet.path }] : []),
-  ];
-  const taken = calls.find(
-    ({ port, protocol, path }) =>
-      matchedRules(path).some(({ action, ns }) => action === "DNAT" && isNode(ns.kernel.name)) &&
-      nodes.some(({ controlPorts, dataPort }) =>
-        [...controlPorts, `${dataPort}/udp`].includes(`${port}/${protocol}`),
-      ),
-  );
-  if (taken === undefined) return null;
-  const { port, protocol } = taken;
+/** Names the service that publishes a port, if the nodes need that port. */
+export function takenPortFault(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  { port, protocol }: { readonly port: number; readonly protocol: string },
+): Fault | null {
   const label = `${port}/${protocol}`;
+  if (!nodes.some(({ controlPorts, dataPort }) => [...controlPorts, `${dataPort}/udp`].includes(label)))
+    return null;
   const service = lab.orchestrators
     .services()
     .find(({ ports, hostPorts }) =>
@@ -44,4 +32,24 @@ export function publishedClusterPortFault({
     ...fault("firewall", objectAt(nodes[0].name, "service", service.name), message),
     isFromCluster: true,
   };
+}
+
+export function publishedClusterPortFault({
+  lab,
+  nodes,
+  connection,
+  wire,
+  packets,
+  packet,
+}: Failure): Fault | null {
+  const isNode = (machine: string): boolean => nodes.some(({ name }) => name === machine);
+  const isDirect = connection.at.netns === "host" && isNode(connection.at.machine);
+  const calls = [
+    ...(isDirect ? [{ port: connection.dport, protocol: connection.protocol, path: packets[0].path }] : []),
+    ...(wire.isTunnel ? [{ port: wire.dport, protocol: protocolOf(wire), path: packet.path }] : []),
+  ];
+  const translated = calls.filter(({ path }) =>
+    matchedRules(path).some(({ action, ns }) => action === "DNAT" && isNode(ns.kernel.name)),
+  );
+  return firstResult(translated, (one) => takenPortFault(lab, nodes, one));
 }

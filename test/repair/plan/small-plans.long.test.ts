@@ -195,7 +195,7 @@ ${block([
     expect(text).toContain("rule 1 of filter DOCKER-USER");
   });
 
-  test.each(withFurther(["7946/tcp", "2377/tcp", "4789/udp"], ["7946/udp"]))(
+  test.each(["7946/tcp", "2377/tcp", "4789/udp", "7946/udp"])(
     "names a service that publishes %s",
     (label) => {
       const service = `n1$ docker service create -d --name taker -p ${label.replace("/", ":80/")} whoami`;
