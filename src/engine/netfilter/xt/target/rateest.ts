@@ -63,7 +63,7 @@ function formatOptions({ estimator, intervalLog, ewmaLog }: RateestTarget, prefi
 }
 
 /** The options as they were given. */
-interface Draft {
+export interface Draft {
   readonly estimator: string;
   readonly intervalUs: number;
   readonly averageUs: number;
