@@ -129,7 +129,7 @@ export function designVpn(
   nodes: readonly VpnNode[],
   refused: ReadonlySet<string>,
   firstPort: number,
-): Vpn<Flow> | null {
+): Vpn | null {
   const names = nodes.map(({ name }) => name);
   const own = names.map((name) => positions.get(name)!);
   const relays = publicHosts(lab, positions, names).filter(({ name }) => ownerOfMachine(lab, name) === "me");
@@ -141,7 +141,5 @@ export function designVpn(
         : endpointOf(hosts[i], hosts[j]),
     ),
   );
-  if (vpn === null) return null;
-  const calls = vpn.calls.map((call): Flow => ({ ...call, protocol: "udp", use: "WireGuard" }));
-  return { ...vpn, overlapsRoute, calls };
+  return vpn && { ...vpn, overlapsRoute };
 }

@@ -74,15 +74,12 @@ export interface Peer {
   readonly routed?: ReadonlyMap<string, number>;
 }
 
-/** The sender knows the receiver's endpoint, and keeps the session alive. */
-export type Call = Pick<Flow, "from" | "to" | "address" | "port">;
-
-export interface Vpn<Link extends Call = Call> {
+export interface Vpn {
   readonly device: string;
   /** The nodes, and then the hub if that is no node. */
   readonly peers: readonly Peer[];
-  /** One for each pair of peers with a session. */
-  readonly calls: readonly Link[];
+  /** One for each pair of peers with a session. The sender knows the receiver's endpoint, and keeps the session alive. */
+  readonly calls: readonly Flow[];
   /** The peer that forwards between those without a session; undefined if all have one. */
   readonly hub: string | undefined;
   /** The lab's routes leave no subnet free, so the plan does not ask that of the real routes. */
@@ -101,11 +98,10 @@ export function connected(
   peers: readonly Peer[],
   endpointOf: (from: number, to: number) => Endpoint | null,
 ): Vpn | null {
-  const callOf = (i: number, j: number): (Call & Endpoint)[] => {
+  const callOf = (i: number, j: number): (Flow & Endpoint)[] => {
     const endpoint = endpointOf(i, j);
-    return endpoint === null
-      ? []
-      : [{ from: peers[i].name, to: peers[j].name, port: peers[j].port, ...endpoint }];
+    const ends = { from: peers[i].name, to: peers[j].name, port: peers[j].port };
+    return endpoint === null ? [] : [{ ...ends, ...endpoint, protocol: "udp", use: "WireGuard" }];
   };
   const calls = peers.flatMap((_, i) =>
     peers
