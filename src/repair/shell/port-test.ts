@@ -4,9 +4,10 @@
  */
 
 import type { Flow } from "../../check/deployment/deployment.ts";
-import { COUNT, COUNTED, PAYLOAD_BYTES, SEND } from "../../check/deployment/port-probes.ts";
+import { countedTest, PAYLOAD_BYTES, SEND } from "../../check/deployment/port-probes.ts";
 import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import { block } from "../../inspect/fix/remedy.ts";
+import { wordsOf } from "../../inspect/fix/shell-line.ts";
 import type { Trial } from "../trial/trial.ts";
 
 /** The most ports that are tested after one group of changes. */
@@ -25,12 +26,8 @@ export function probeOf({ protocol, address, port, source }: Flow): { socket: st
 
 function passes(trial: Trial, flow: Flow): boolean {
   const { socket, rule } = probeOf(flow);
-  const steps = [
-    block("condition", flow.to, "a port", [`count ${rule}`], COUNT),
-    block("condition", flow.from, "a port", [`send ${socket}`], SEND),
-    block("condition", flow.to, "a port", [`counted ${rule}`], COUNTED),
-  ];
-  return trial.apply(steps) === null;
+  const sending = block("condition", flow.from, "a port", [`send ${socket}`], SEND);
+  return trial.apply(countedTest([sending], flow.to, wordsOf(rule), "No packet has arrived.")) === null;
 }
 
 /**
