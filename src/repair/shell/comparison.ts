@@ -109,11 +109,15 @@ function withOutput(facts: Facts, output: readonly string[]): Facts {
   return { ...facts, lines: distinct([...kept, ...(relation === "includes" ? [] : output)]) };
 }
 
+/** Reports whether a machine can run commands when the plan starts. */
+export const isAwake = (lab: Lab, name: string): boolean =>
+  lab.machine(name).isOn && !lab.machine(name).isFrozen;
+
 /** Takes the expected lines from the lab's own output, so that a lab equals itself. A query that cannot run yet keeps the planner's. */
 export function askedInLab(lab: Lab, { nodes, cluster, isLate }: Premises): Premises {
   const asked = (assumed: Assumed): Assumed => {
     const { machine, uses = [] } = assumed;
-    if (!lab.machine(machine).isOn || lab.machine(machine).isFrozen) return assumed;
+    if (!isAwake(lab, machine)) return assumed;
     const facts = assumed.facts.map((one) => {
       const line = subshell({
         statements: [...reading(one, "exit"), 'lines "$real"'],

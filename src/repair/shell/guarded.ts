@@ -5,15 +5,12 @@ import { commandsOf, isForConsole, isKind, lastingUntil, type PlanStep } from ".
 import type { Lab } from "../../lab/lab.ts";
 import { distinct } from "../../util/group-by.ts";
 import { hashString } from "../../util/hash.ts";
-import { addressesOf, askedInLab, Comparison } from "./comparison.ts";
+import { addressesOf, askedInLab, Comparison, isAwake } from "./comparison.ts";
 import { Journal } from "./journal.ts";
 import { overlayTest } from "./overlay-test.ts";
 import { changesCluster } from "./repetition.ts";
 
 type Groups = readonly (readonly Change[])[];
-
-/** The comparison and the opening of the journal are the first two changes. */
-const FIRST_RECORDED = 3;
 
 const disrupts = ({ disruption, steps }: Change): boolean =>
   disruption !== undefined || steps.some((one) => isKind(one, "daemon"));
@@ -21,9 +18,6 @@ const disrupts = ({ disruption, steps }: Change): boolean =>
 /** Such a step relies on its journal, which alone runs its guard and its test of completion. */
 const needsGuards = ({ disruption, steps }: Change): boolean =>
   disruption !== undefined || steps.some(({ guard, done }) => (guard ?? done) !== undefined);
-
-/** Reports whether a machine can run commands when the plan starts. */
-const isAwake = (lab: Lab, name: string): boolean => lab.machine(name).isOn && !lab.machine(name).isFrozen;
 
 /** The operator may take days over a gateway or a failed test, so the first change to the cluster compares again, and so does each disruption. */
 function comparedAgain(
@@ -73,7 +67,7 @@ export function withGuards(
     machines.map((name) => [name, addressesOf(lab, name)]),
   ]);
   const journal = new Journal((hashString(identity) >>> 0).toString(16), machines, own.some(disrupts));
-  const recorded = journal.recorded(changes, FIRST_RECORDED);
+  const recorded = journal.recorded(changes);
   const start = [comparison.first(lab, journal, machines, steps), journal.opening()];
   const result = groups.map(({ length }) => recorded.splice(0, length));
   result[0].unshift(...start);

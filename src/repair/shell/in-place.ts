@@ -37,22 +37,19 @@ const EXISTS: readonly (readonly [string, string])[] = [
   ["ip rule add", "File exists"],
 ];
 
-/** Returns the test that follows the failure of a step, if it has one. */
-function inPlaceTest(one: Step): ShellCode | undefined {
+/** Returns the code of a step that has only a `line`, with the test that follows its failure. It needs a journal. */
+export function tolerantCode(one: Step): ShellCode {
   const { kind, object, line, operands = [] } = one;
+  const action = entered(one, line);
   const has = (words: string): boolean => words.split(" ").every((word) => operands.includes(word));
   // A route to the same prefix with another next hop gives the same error.
   if (kind === "route" && has("route add"))
-    return { statements: [pipeline(entered(one, line.replace(" add ", " show ")), "grep -q .")] };
+    return {
+      statements: [anyOf(action, pipeline(entered(one, line.replace(" add ", " show ")), "grep -q ."))],
+    };
   const isRemoval = object === "conntrack" || ["del", "delete", "-D"].some(has);
   const pattern = isRemoval ? GONE[kind] : EXISTS.find(([words]) => has(words))?.[1];
   return pattern === undefined
-    ? undefined
-    : { statements: [command(ERROR_IS.name, pattern)], uses: [ERROR_IS] };
-}
-
-/** Returns the code of a step that has only a `line`. It needs a journal. */
-export function tolerantCode(one: Step): ShellCode {
-  const { statements = [], uses } = inPlaceTest(one) ?? {};
-  return { statements: [anyOf(entered(one, one.line), ...statements)], uses };
+    ? { statements: [action] }
+    : { statements: [anyOf(action, command(ERROR_IS.name, pattern))], uses: [ERROR_IS] };
 }

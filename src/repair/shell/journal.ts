@@ -40,6 +40,8 @@ import { followersOf, type Repetition, repetitionOf } from "./repetition.ts";
 
 /** It is part of a directory's name, so that no plan reads records in another format. */
 const FORMAT = 2;
+/** The comparison and the opening of the journal are the first two changes. */
+const FIRST_RECORDED = 3;
 /** A daemon may finish a command after its client has reported a timeout. */
 const COMPLETION_LIMIT_S = 60;
 /** Typed commands read these from a file. */
@@ -150,12 +152,12 @@ export class Journal {
     };
   }
 
-  /** Returns changes whose steps are recorded. `first` is the number of the first change in the plan. */
-  recorded(changes: readonly Change[], first: number): Change[] {
+  /** Returns changes whose steps are recorded. */
+  recorded(changes: readonly Change[]): Change[] {
     // A plan can have one step twice, and each place needs an ID of its own.
     const groups = changes.map(({ steps }) => steps.map((one) => ({ ...one })));
     const ids = new Map<Step, string>(
-      groups.flatMap((steps, i) => steps.map((one, k) => [one, `${first + i}.${k + 1}`] as const)),
+      groups.flatMap((steps, i) => steps.map((one, k) => [one, `${FIRST_RECORDED + i}.${k + 1}`] as const)),
     );
     const all = groups.flat().filter((one) => !isForConsole(one) && this.machines.includes(one.machine));
     const record = (one: PlanStep, k: number, steps: readonly Step[]): PlanStep => {

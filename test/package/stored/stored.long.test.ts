@@ -133,7 +133,7 @@ function runPlan(trial: Trial): void {
     ...step("daemon", "h", "b", "test -e /ready && echo second >>/log"),
   ];
   const journal = new Journal("plan", ["h"], true);
-  const [recorded] = journal.recorded([{ title: "", steps }], 3);
+  const [recorded] = journal.recorded([{ title: "", steps }]);
   const inquiry = journal.inquiry("h", { statements: [] }, { statements: [] });
   expect(trial.apply([inquiry, ...journal.opening().steps, ...recorded.steps])).toBeNull();
 }

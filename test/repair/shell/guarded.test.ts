@@ -133,7 +133,7 @@ test("the typed commands of a journal on two machines", async () => {
     ...withStandIn(step("daemon", "b", "docker", "unlock KEY"), "unlock secret", ""),
     ...step("file", "off", "", "unrecorded"),
   ];
-  const [recorded] = journal.recorded([change("", steps)], 3);
+  const [recorded] = journal.recorded([change("", steps)]);
   const inquiries = ["a", "b"].map((name) =>
     journal.inquiry(name, { statements: ["always"] }, { statements: ["if_new"] }),
   );

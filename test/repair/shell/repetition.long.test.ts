@@ -70,7 +70,7 @@ function start(steps: readonly Step[], isDisruptive = false) {
   const trial = new Trial(loadLabFile("lab.md", LAB));
   const sh = (line: string) => trial.run.live.shell("h", line).stdout;
   const journal = new Journal("plan", ["h"], isDisruptive);
-  const [recorded] = journal.recorded([{ title: "", steps }], 3);
+  const [recorded] = journal.recorded([{ title: "", steps }]);
   const inquiry = journal.inquiry("h", { statements: [] }, { statements: [] });
   return {
     trial,
