@@ -98,17 +98,12 @@ function gatewayChanges(lab: Lab, nodes: readonly Inbound[]): Change[] {
     });
   });
   if (entries.length === 0) return [];
-  const groups = groupBy(entries, ({ crossing }) => crossing.gateway);
-  const gateways = groups.map(([{ crossing }]) => crossing.gateway);
-  const steps = groups.flatMap((group, i) =>
-    setGateway(
-      gateways[i],
-      "open",
-      group.map(({ crossing, port }) => closingEntry(lab, crossing, port)).join(","),
-    ),
-  );
+  const steps = groupBy(entries, ({ crossing }) => crossing.gateway).flatMap((group) => {
+    const closing = group.map(({ crossing, port }) => closingEntry(lab, crossing, port));
+    return setGateway(group[0].crossing.gateway, "open", closing.join(","));
+  });
   const ports = portLabels(entries.map(({ port }) => port));
-  return [{ title: `On ${shortList(gateways.toSorted())}, close the unused ${ports}`, steps }];
+  return [{ title: `On ${machinesOf(steps)}, close the unused ${ports}`, steps }];
 }
 
 const vxlanAddress = ({ name }: Position, flows: readonly Flow[]): number | undefined =>

@@ -147,7 +147,7 @@ export class Workbench {
       const { flow } = probed;
       const { place, reason, cause, isReply, diagnose } = probed.loss!;
       const key = `${flow.to} ${place?.machine} ${cause} ${isReply} ${cause === "OTHER_SENDER" && flow.from} ${cause === "NETFILTER_DROP" && portLabel(flow)}`;
-      const fault = (): Fault => faults.get(key) ?? faults.set(key, rootOf(diagnose())).get(key)!;
+      const fault = (): Fault => faults.getOrInsertComputed(key, () => rootOf(diagnose()));
       const need = needOf(this.lab, this.positions, probed, fault);
       if (isObstacle(need) || isNew(need)) return need;
       const message = `${portLabel(flow)} from ${flow.from} does not reach ${flow.to}: ${reason}`;
