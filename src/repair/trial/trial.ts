@@ -33,7 +33,8 @@ export interface Recheck extends CommandResult, Pick<Diagnosis, "faults"> {}
 /** Runs one command of the lab file with `execute`, and may watch what it does. */
 export type Recorder = (lab: Lab, command: LabFileCommand, execute: () => void) => void;
 
-function pastCommand({ command: { machine, text, line }, result, bindings }: CommandResult): PastCommand {
+function pastCommand(past: CommandResult): PastCommand {
+  const { machine, text, result } = endedCommand(past);
   const failures = programsOf(result)
     .filter(({ status }) => status !== 0 && status !== "skipped")
     .map(({ ns, args, error }) => ({
@@ -41,13 +42,7 @@ function pastCommand({ command: { machine, text, line }, result, bindings }: Com
       argv: args,
       error: error || result.text,
     }));
-  return {
-    machine,
-    text: fillWildcards(text, (name) => bindings.get(name)),
-    line,
-    status: result.status,
-    failures,
-  };
+  return { machine, text, line: past.command.line, status: result.status, failures };
 }
 
 /** Returns the cluster that a lab has built, or null. `results` are those of its lab file. */
