@@ -71,29 +71,29 @@ interface Volatile {
 /** Returns a sentence if the step has no usual place. */
 function volatileOf(
   { machine, netns, kind, object, operands, owner, words }: Step,
-  lab?: Lab,
+  lab: Lab,
 ): Volatile | string | [] {
   const tool = netns !== null ? "netns" : operands?.[0] === "ipset" ? "ipset" : kind;
   const [subject, home = "", others = ""] = HOMES[tool] ?? [];
   // A restart writes the same as a step that only restores an orchestrator's object.
   if (subject === undefined || owner !== "user") return [];
-  const host = lab?.machines.get(machine);
+  const host = lab.machines.get(machine);
   const ns = host?.kernel.namespaces.find(({ path }) => path === netns);
-  if (ns !== undefined && isMeshNamespace(lab!, ns))
+  if (ns !== undefined && isMeshNamespace(lab, ns))
     return `When Docker restarts on ${machine}, it creates ${ns.name} again with its own settings.`;
-  const container = ns && lab!.orchestrators.containers(host!).find((one) => one.ns === ns && one.isNetAdmin);
+  const container = ns && lab.orchestrators.containers(host!).find((one) => one.ns === ns && one.isNetAdmin);
   if (container !== undefined)
     return `On a real host, \`${container.pathQuery}\` prints the path for nsenter. A restart of that container undoes the change, so add it to its start script.`;
   if (host && tool === "route" && words?.includes("rule") && hasFullTunnel(host))
     return `A restart of ${machine} or its tunnel undoes the policy rules, because wg-quick puts its own first. Add them with PostUp, and delete them with PreDown.`;
   if (host?.unitErrors.has(LOADERS[tool] ?? ""))
     return `A restart of ${machine} undoes ${subject}. The unit ${LOADERS[tool]} fails, so correct its file first. That may have the setting already.`;
-  if (host && LOADERS[tool] === "netfilter-persistent" && hasOtherFirewall(lab!, host))
+  if (host && LOADERS[tool] === "netfilter-persistent" && hasOtherFirewall(lab, host))
     return { machine, subject, home: "the firewall's configuration", others };
   return { machine, subject, home: (host && tool === "sysctl" && lastFileOf(host, object)) || home, others };
 }
 
-function volatilesOf(remedies: readonly Remedy[], lab?: Lab): { usual: Volatile[]; sentences: string[] } {
+function volatilesOf(remedies: readonly Remedy[], lab: Lab): { usual: Volatile[]; sentences: string[] } {
   const steps = remedies.flatMap((remedy) => (remedy.persistence === undefined ? remedy.steps : []));
   const all = steps.flatMap((one) => volatileOf(one, lab));
   const own = remedies.flatMap(({ persistence }) => persistence || []);
@@ -104,7 +104,7 @@ function volatilesOf(remedies: readonly Remedy[], lab?: Lab): { usual: Volatile[
 }
 
 /** Returns one sentence for each machine and kind of step. `lab` shows the boot files, and which units have failed. */
-export function persistenceOf(remedies: readonly Remedy[], lab?: Lab): string[] {
+export function persistenceOf(remedies: readonly Remedy[], lab: Lab): string[] {
   const { usual, sentences } = volatilesOf(remedies, lab);
   const texts = usual.map(
     ({ machine, subject, home, others }) =>

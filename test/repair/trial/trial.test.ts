@@ -144,10 +144,11 @@ test.each<[Partial<PlanStep>, string]>([
   [{ netns: "/run/netns/a" }, "setting.*creates the namespace"],
 ])("a step with %j has one permanent place", (keys, pattern) => {
   const steps = [stepOf("a", keys), stepOf("b", keys), stepOf("c")];
-  expect(persistenceOf([{ steps }])).toEqual([
+  const { lab } = start();
+  expect(persistenceOf([{ steps }], lab)).toEqual([
     expect.stringMatching(`^A restart of app undoes the ${pattern}`),
   ]);
-  expect(persistenceOf([{ steps, persistence: "Save it." }])).toEqual(["Save it."]);
+  expect(persistenceOf([{ steps, persistence: "Save it." }], lab)).toEqual(["Save it."]);
 });
 
 test.each(["ufw --force enable", "nft add table inet filter"])(
