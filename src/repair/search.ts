@@ -1,7 +1,7 @@
 /** Tries candidates in fresh runs, in one order for every goal. If one removes a fault and reveals another, it goes on from there. */
 
 import { type Fault, isSameFault } from "../inspect/failure/failure.ts";
-import { commandsOf, onlyWaits } from "../inspect/fix/remedy.ts";
+import { onlyWaits } from "../inspect/fix/remedy.ts";
 import { BusyError } from "../lab/experiment-wait.ts";
 import { NotModelledError, UsageError } from "../util/errors.ts";
 import { type Candidate, type Gate, type Measured, UNMEASURED } from "./gate/gate.ts";
@@ -12,6 +12,7 @@ import {
   type Goal,
   hasDesign,
   isExperiment,
+  isRepeat,
   type Move,
   note,
   type Outcome,
@@ -63,14 +64,8 @@ export const bestOf = <T extends Outcome>(outcomes: Iterable<T>): T | undefined 
 const keyOf = (moves: readonly Move[]): string =>
   JSON.stringify(moves.map(({ basis, remedy }) => [basis, remedy.steps]));
 
-const linesOf = ({ remedy }: Move): string[] => commandsOf(remedy).map((one) => JSON.stringify(one));
-
-/** Omits each move whose commands the earlier ones have already. */
 const withoutRepeats = (moves: readonly Move[]): Move[] =>
-  moves.filter((move, i) => {
-    const earlier = moves.slice(0, i).flatMap(linesOf);
-    return !linesOf(move).every((line) => earlier.includes(line));
-  });
+  moves.filter((move, i) => !isRepeat(move, moves.slice(0, i)));
 
 /** Adds the item of a plan in which a trial has stopped to its error, since that plan is not printed. */
 function inItem(error: string, moves: readonly Move[], { applied }: Trial): string {

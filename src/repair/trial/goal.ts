@@ -3,7 +3,7 @@
 import type { Change } from "../../check/deployment/deployment.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
-import type { PlanStep, Remedy } from "../../inspect/fix/remedy.ts";
+import { type PlanStep, type Remedy, stepsKey } from "../../inspect/fix/remedy.ts";
 import type { ReachChange } from "../../inspect/reach/types.ts";
 import type { FixCommand } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -143,6 +143,12 @@ export interface Outcome extends Effects {
 export type Proposer<Found> = (found: Found, moves: readonly Move[]) => Iterable<readonly Move[]>;
 
 export const stepsOf = (moves: readonly Move[]): PlanStep[] => moves.flatMap(({ remedy }) => remedy.steps);
+
+/** Reports whether `earlier` moves have all commands of a move already. */
+export function isRepeat({ remedy }: Move, earlier: readonly Move[]): boolean {
+  const used = stepsOf(earlier).map((one) => stepsKey(one));
+  return remedy.steps.every((one) => used.includes(stepsKey(one)));
+}
 
 /** Returns the connections whose failure the moves are meant to cure. */
 export const failedTrails = (moves: readonly Move[]): Trail[] =>
