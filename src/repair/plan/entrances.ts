@@ -125,9 +125,10 @@ export function entrancesOf(lab: Lab, positions: Positions, names: readonly stri
   });
   const relayed = clients.slice(0, 1).flatMap(({ name }) => hubFlows(name, hubs, published));
   const probes = probeFlows(lab, [...flows, ...relayed]).flatMap((probed) => {
-    // A hub is an entrance only if it forwards the port.
-    if (relayed.includes(probed.flow) && !visits(probed, probed.flow.to)) return [];
     const { flow, path } = probed;
+    const hasArrived = visits(probed, flow.to);
+    // A hub is an entrance only if it forwards the port.
+    if (relayed.includes(flow) && !hasArrived) return [];
     const isForwarded = path?.stops.some(({ at }) => at.machine === flow.to && at.netns !== "host") ?? false;
     const targets =
       path?.stops.filter(({ at }) => at.machine === flow.to).map(({ ends }) => ends.daddr) ?? [];
@@ -136,11 +137,9 @@ export function entrancesOf(lab: Lab, positions: Positions, names: readonly stri
     const last = probed.loss?.place ?? path?.stops.at(-1)?.at;
     const isStuck = lab.orchestrators.roleOf(last?.netns ?? "host") === "ingress";
     const isOpen =
-      visits(probed, flow.to) &&
-      !isStuck &&
-      (isForwarded || isBalanced || path!.end?.place?.machine !== flow.to);
+      hasArrived && !isStuck && (isForwarded || isBalanced || path!.end?.place?.machine !== flow.to);
     return isOpen || published.some((one) => portLabel(one) === portLabel(flow))
-      ? { flow, isOpen, hasArrived: visits(probed, flow.to) }
+      ? { flow, isOpen, hasArrived }
       : [];
   });
   const entrances = groupBy(probes, ({ flow }) => `${portLabel(flow)} ${flow.address}`).map(

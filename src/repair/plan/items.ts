@@ -124,9 +124,7 @@ export const lossClauses = (moves: readonly Move[]): string[] =>
 
 /** Returns what a trial in the lab cannot prove about moves, and where to get the values of their placeholders, in sentences. */
 export function caveatsOf(moves: readonly Move[]): string[] {
-  const unproven = distinct(
-    moves.flatMap(({ changes = [] }) => changes.flatMap((one) => one.unproven ?? [])),
-  );
+  const unproven = distinct(changesOf(moves).flatMap((one) => one.unproven ?? []));
   return [
     ...(unproven.length === 0
       ? []
@@ -145,6 +143,5 @@ export function remedyMove(cause: Fault, remedy: Remedy): Move {
   // Every plan is followed by a wait.
   const steps = remedy.steps.slice(0, remedy.steps.findLastIndex((one) => !isKind(one, "wait")) + 1);
   const typed = steps.length === 0 || remedy.disruption !== undefined ? remedy : { ...remedy, steps };
-  const move = moveOf(remedyRepair(cause, typed), "detector");
-  return { ...move, fault: cause, remedy: { ...remedy, ...move.remedy } };
+  return withChanges({ fault: cause, remedy, basis: "detector" }, remedyRepair(cause, typed).changes);
 }

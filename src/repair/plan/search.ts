@@ -205,6 +205,7 @@ export function searchPlan(
     last: (found, moves) => goal.further(found, moves),
   });
   const outcome = search.fix;
+  const rejections = rejectionsOf(search.outcomes);
   if (outcome !== undefined) {
     const plan = trimmed(failing, survey, problem?.deployment ?? null, outcome, onTry);
     const { closings } = plan.outcome.moves.find((move) => move.closings) ?? {};
@@ -215,19 +216,18 @@ export function searchPlan(
     const notes = layout?.newTunnel !== undefined && designer!.mayChangePort() ? [OTHER_PORT] : [];
     return {
       ...plan,
-      ...rejectionsOf(search.outcomes),
+      ...rejections,
       status: "verified",
       outcome: withUndumped(search, { ...fix, notes: [...notes, ...fix.notes] }),
       addsTunnel: layout?.newTunnel !== undefined || isSwitched,
     };
   }
-  const { rejected } = rejectionsOf(search.outcomes);
   const unsolved =
     designer === null
       ? withoutRemedy(search, survey)
-      : withoutWorkingDesign(designer, tried, rejected?.[0].harm);
+      : withoutWorkingDesign(designer, tried, rejections.rejected?.[0].harm);
   const harmful = [...search.outcomes].flatMap(({ harm, moves }) =>
     harm ? moves.map(({ fault }) => fault) : [],
   );
-  return withLimit({ ...unsolved, harmful, ...rejectionsOf(search.outcomes) }, search);
+  return withLimit({ ...unsolved, harmful, ...rejections }, search);
 }

@@ -161,11 +161,8 @@ export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focu
   );
   const deployment = deploymentOf(lab, results);
   const positions = positionsOf(lab);
-  const intended = [
-    ...probed.nodes,
-    ...probed.absent,
-    ...(deployment?.members ?? []).map(({ name }) => name),
-  ];
+  const members = deployment?.members ?? [];
+  const intended = [...probed.nodes, ...probed.absent, ...members.map(({ name }) => name)];
   const names = [...lab.machines.keys()].filter((name) => intended.includes(name));
   // Dumps do not show the gateways.
   const outside = deployment === null || family === 6 ? undefined : entrancesOf(lab, positions, names);
@@ -181,7 +178,6 @@ export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focu
     ...whole,
     findings: whole.findings.map((one) => ({ ...one, cause: located.get(one.cause) ?? one.cause })),
   };
-  const members = deployment?.members ?? [];
   const general = { ...check, links: check.links.filter(({ networks }) => !networks) };
   const nodes = names.map((name) => ({ name, site: positions.get(name)?.site ?? name }));
   return {
