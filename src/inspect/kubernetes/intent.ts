@@ -6,7 +6,6 @@ import type { Cluster } from "../../kube/cluster.ts";
 import { type Endpoint as SliceEndpoint, servicePorts } from "../../kube/proxy/service-ports.ts";
 import { builtCluster } from "../../lab/kubernetes/built.ts";
 import { type Frontend, placeOf } from "../../lab/kubernetes/proxy-rules.ts";
-import type { Lab } from "../../lab/lab.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import type { Failure, Fault } from "../failure/failure.ts";
@@ -72,13 +71,12 @@ function voted(nodes: readonly NodeState[], own: Frontend): IntendedEndpoints | 
 }
 
 function intendedFor(
-  lab: Lab,
   nodes: readonly NodeState[],
   node: NodeState,
   frontend: Frontend,
 ): ReturnType<typeof voted> {
   if (frontend.kind === "external" || frontend.endpoints.length === 0) return null;
-  const built = node.dump === undefined ? builtCluster(lab) : null;
+  const built = node.dump === undefined ? builtCluster(node.cluster.lab) : null;
   return built === null ? voted(nodes, frontend) : declared(built, node, frontend);
 }
 
@@ -122,7 +120,7 @@ export function strangerFault(
 ): Fault | null {
   for (const { hop, node } of cluster.visits(request)) {
     const frontend = frontendOf(node, hop, connection.protocol);
-    const intended = frontend && intendedFor(cluster.lab, cluster.nodes, node, frontend);
+    const intended = frontend && intendedFor(cluster.nodes, node, frontend);
     if (!frontend || !intended || intended === "split") continue;
     const isStranger = (address: number): boolean =>
       !intended.allowed.includes(address) &&
@@ -144,7 +142,7 @@ export function checkEndpoints(
   const doubts = new Map<string, Doubt>();
   for (const node of nodes)
     for (const frontend of node.frontends) {
-      const intended = intendedFor(cluster.lab, nodes, node, frontend);
+      const intended = intendedFor(nodes, node, frontend);
       if (intended === "split") {
         const what = `the nodes disagree about the endpoints of the ${serviceText(frontend)}`;
         doubts.set(what, skipped(what, "compare their rules with `kubectl get endpointslices`"));
@@ -158,9 +156,8 @@ export function checkEndpoints(
 
 /** Finds a dumped node without any of the Services that others have. */
 export function unprogrammedFault(node: NodeState): Fault | null {
-  const { nodes } = node.cluster;
   if (node.dump === undefined || node.frontends.length > 0) return null;
-  const other = nodes.find(({ frontends }) => frontends.length > 0);
+  const other = node.peers.find(({ frontends }) => frontends.length > 0);
   return other ? outdated(node, `${node.name} has no rules for the Services that ${other.name} has`) : null;
 }
 

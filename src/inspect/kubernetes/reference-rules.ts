@@ -28,10 +28,9 @@ function isShared(rule: RuleView): boolean {
 
 /** A dump has no Services. It is compared with the fixed rules, and with the node that has the most Services. */
 function dumpedProxy(node: NodeState): Reference[] {
-  const { nodes } = node.cluster;
   const mode = proxyModeOf(node.ns);
-  const peers = nodes
-    .filter((other) => other !== node && proxyModeOf(other.ns) === mode)
+  const peers = node.peers
+    .filter((other) => proxyModeOf(other.ns) === mode)
     .sort((a, b) => b.frontends.length - a.frontends.length);
   const fixed = mode === "iptables" ? [writtenAfresh((ns) => iptablesProxy(ns, "").program([], true))] : [];
   return [...fixed, ...peers.slice(0, 1).map(({ ns }) => ns)].map((ns) => ({

@@ -9,6 +9,7 @@ import type { Hop, Journey } from "../../../engine/trace/journey.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { clusterOf } from "../../../kube/cluster.ts";
+import { NODE_PREFIX_LEN } from "../../../kube/node/flannel.ts";
 import type { NodeDump } from "../../../lab/import/dump.ts";
 import { CONVENTIONS } from "../../../lab/kubernetes/conventions.ts";
 import {
@@ -22,9 +23,6 @@ import { type Attachment, attachmentsIn, contains, subnetText } from "../../../l
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { placeText } from "../../../util/place-text.ts";
 import { type Remedy, restoration, step } from "../../fix/remedy.ts";
-
-/** The length of a node's pod subnet, unless its bridge tells otherwise. */
-const NODE_PREFIX_LEN = 24;
 
 export class NodeState {
   readonly cluster: ClusterState;
@@ -83,6 +81,10 @@ export class NodeState {
     });
     this.frontendAt = new Map(this.frontends.map((frontend) => [placeOf(frontend), frontend]));
     this.lostFrontends = [...planned.values()].filter((one) => !this.frontendAt.has(placeOf(one)));
+  }
+
+  get peers(): NodeState[] {
+    return this.cluster.nodes.filter((node) => node !== this);
   }
 
   /** Reports whether an int32 address is the node's. In IPVS mode, those of Services are on a dummy device. */

@@ -61,6 +61,10 @@ const vtepOf = ({ dump, address, member }: NodeState): string =>
     dump === undefined || (isPrivate(address) && !isPrivate(member.dataPath)) ? member.dataPath : address,
   );
 
+/** Returns the nodes for which flannel writes entries on `node`. */
+const tunnelPeers = ({ peers }: NodeState): NodeState[] =>
+  peers.filter(({ tunnel, subnet }) => tunnel !== undefined && subnet !== undefined);
+
 /** Returns the steps that write the entries of `node` for `peer`. */
 function entriesFor(node: NodeState, peer: NodeState): Record<"route" | "neighbour" | "fdb", Step[]> {
   const dev = node.tunnel!.name;
@@ -78,18 +82,14 @@ export function readdressing(node: NodeState, peer: NodeState): Step[] {
 }
 
 function deviceFault(node: NodeState): Fault | null {
-  const { nodes } = node.cluster;
   const { name, tunnel } = node;
   if (tunnel === undefined) {
     const message = `${name} has no VXLAN device of flannel; flanneld creates it when it starts (from 0.27.4 also after a deletion, which is not modelled)`;
     return fault("overlay-state", objectAt(name, "tunnel"), message, node.restart("flanneld"));
   }
   if (tunnel.isUp) return null;
-  const peers = nodes.filter(
-    (peer) => peer !== node && peer.tunnel !== undefined && peer.subnet !== undefined,
-  );
   // The kernel deletes the routes and neighbours of a device that goes down.
-  const entries = peers
+  const entries = tunnelPeers(node)
     .map((peer) => entriesFor(node, peer))
     .flatMap(({ route, neighbour }) => [neighbour, route]);
   const remedies = restore(node, ipLink(name, tunnel.name, "up"), ...entries);
@@ -98,7 +98,6 @@ function deviceFault(node: NodeState): Fault | null {
 
 /** Finds that flannel on a node has another subnet than its bridge and pods. Its peers then route only flannel's. */
 function leaseFault(node: NodeState): Fault | null {
-  const { nodes } = node.cluster;
   const { name, bridge, tunnel } = node;
   const addresses = attachmentsIn(node.ns).filter(({ dev }) => dev === tunnel);
   if (bridge === undefined || addresses.length === 0 || addresses.some(({ addr }) => contains(bridge, addr)))
@@ -106,7 +105,7 @@ function leaseFault(node: NodeState): Fault | null {
   const lease = subnetText({ addr: addresses[0].addr, prefixLen: bridge.prefixLen });
   const message = `flannel on ${name} has the subnet ${lease}, but ${bridge.dev.name} and the pods there are in ${subnetText(bridge)}, which the other nodes therefore do not route`;
   const persistence = `flannel takes its subnet from the podCIDR of the node. If that is ${lease}, a restart changes nothing: delete ${bridge.dev.name} on ${name}, and create its pods again.`;
-  const restarts = [node, ...nodes.filter((peer) => peer !== node)].flatMap((one) => one.restart("flanneld"));
+  const restarts = [node, ...node.peers].flatMap((one) => one.restart("flanneld"));
   const remedies =
     restarts.length === 0 ? [] : [{ ...restoration(...restarts.map(({ steps }) => steps)), persistence }];
   return { ...fault("overlay-state", objectAt(name, "network"), message, remedies), isFromCluster: true };
@@ -176,10 +175,8 @@ function entryFault(node: NodeState, peer: NodeState): Fault | null {
 
 /** Finds the FDB entries of a dumped node that lead to another address of a peer's own subnet, which no NAT explains. */
 export function misledEntryFaults(node: NodeState): Fault[] {
-  const { nodes } = node.cluster;
   if (node.dump === undefined || node.tunnel === undefined) return [];
-  return nodes.flatMap((peer) => {
-    if (peer === node || peer.tunnel === undefined || peer.subnet === undefined) return [];
+  return tunnelPeers(node).flatMap((peer) => {
     const remote = remoteOf(node, peer);
     const link = attachmentsIn(peer.ns).find(({ addr }) => addr === peer.address);
     if (remote === null || link === undefined || !contains(link, remote) || peer.owns(remote)) return [];
@@ -192,7 +189,7 @@ export function divertedPodsFault(node: NodeState): Fault | null {
   const { cluster } = node;
   const [network, ...others] = cluster.podNetworks();
   if (node.tunnel === undefined || network === undefined || others.length > 0) return null;
-  for (const { subnet } of cluster.nodes.filter((peer) => peer !== node)) {
+  for (const { subnet } of node.peers) {
     const address = subnet?.addr ?? 0;
     if (address === 0 || matchingRoute(node.ns, address)?.dev !== node.tunnel) continue;
     const taken = routeTo(node.ns, address);

@@ -62,10 +62,9 @@ function settingsOf({ tunnel }: NodeState): string | undefined {
 
 /** Finds that a node's VXLAN device is not the one that all others expect. */
 function tunnelFault(node: NodeState): Fault | null {
-  const { nodes } = node.cluster;
   const { name, tunnel, dump } = node;
   if (dump === undefined || tunnel === undefined) return null;
-  const peers = nodes.filter((peer) => peer !== node && peer.tunnel !== undefined);
+  const peers = node.peers.filter((peer) => peer.tunnel !== undefined);
   const [own, usual] = [settingsOf(node), agreed(peers.map(settingsOf))];
   if (usual !== undefined && usual !== own) {
     const message = `${tunnel.name} of ${name} has ${own}, but the other nodes use ${usual}. Give flannel on ${name} their Backend in net-conf.json, and restart it`;
