@@ -88,31 +88,23 @@ export class ServiceManifest {
 
   /** Returns null if the Service selects a ready pod. */
   whyNoPod(): Emptiness | null {
-    const { spec, metadata } = this.service;
+    const { spec } = this.service;
     if (Object.keys(spec.selector ?? {}).length === 0)
       return {
         reason: "it has no selector, and no Endpoints or EndpointSlice has a ready address for this port",
       };
-    const selected = this.matchingPods().filter(({ isTerminating }) => !isTerminating);
-    const pods = selected.filter(({ namespace }) => namespace === metadata.namespace);
+    const own = this.ownPods();
+    const staying = own.filter(({ isTerminating }) => !isTerminating);
+    if (staying.some(({ isReady }) => isReady)) return null;
+    if (staying.length > 0 || own.at(0)?.isLost) {
+      const { name, condition, isLost } = staying[0] ?? own[0];
+      const reason = `none of its pods is ready; ${name} is ${isLost ? "lost" : condition}`;
+      return { reason, isMistake: true };
+    }
     const subject = `its selector ${labelText(spec.selector!)} matches`;
-    const leaving = this.matchingPods().find(
-      (pod) => pod.isTerminating && pod.namespace === metadata.namespace,
-    );
-    if (pods.length === 0 && leaving?.isLost)
-      return { reason: `none of its pods is ready; ${leaving.name} is lost`, isMistake: true };
-    if (pods.length === 0 && selected.length > 0)
-      return {
-        reason: `${subject} only pods in another namespace, ${selected[0].namespace}`,
-        isMistake: true,
-      };
-    if (pods.length === 0) return this.whyUnmatched(`${subject} no pod`);
-    if (pods.some(({ isReady }) => isReady)) return null;
-    const [{ name: first, condition, isLost }] = pods;
-    return {
-      reason: `none of its pods is ready; ${first} is ${isLost ? "lost" : condition}`,
-      isMistake: true,
-    };
+    const foreign = this.matchingPods().find(({ isTerminating }) => !isTerminating);
+    if (foreign === undefined) return this.whyUnmatched(`${subject} no pod`);
+    return { reason: `${subject} only pods in another namespace, ${foreign.namespace}`, isMistake: true };
   }
 
   /** Returns the pods of all namespaces that have the labels of its selector. */
@@ -120,10 +112,12 @@ export class ServiceManifest {
     return this.cluster.pods.filter(({ object }) => selects(this.service, object.metadata.labels));
   }
 
+  private ownPods(): Pod[] {
+    return this.matchingPods().filter(({ namespace }) => namespace === this.service.metadata.namespace);
+  }
+
   private whyNoPort(frontend: Frontend): Emptiness | null {
-    const ready = this.matchingPods().find(
-      (pod) => pod.isReady && !pod.isTerminating && pod.namespace === this.service.metadata.namespace,
-    )!;
+    const ready = this.ownPods().find((pod) => pod.isReady && !pod.isTerminating)!;
     const { targetPort, protocol } = this.portOf(frontend) ?? {};
     const declared = containersOf(ready.spec).flatMap(({ ports = [] }) =>
       ports.filter((port) => port.protocol === protocol),

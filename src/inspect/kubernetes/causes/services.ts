@@ -141,19 +141,16 @@ export function endpointFault(
     return fault("no-neighbour", objectAt(owner.bare[0], "address"), message);
   }
   const [all, protocol] = [socketsOf(cluster, pod), protoName(frontend.protocol)];
-  const sockets = all?.filter((one) => one.protocol === protocol);
-  const reachable = sockets?.filter(({ addr }) => addr === 0 || addr === address) ?? [];
-  if (
-    sockets === undefined ||
-    reachable.some((socket) => socket.port === servedPort(pod, frontend.protocol, port))
-  )
-    return null;
+  if (all === null) return null;
+  const sockets = all.filter((one) => one.protocol === protocol);
+  const reachable = sockets.filter(({ addr }) => addr === 0 || addr === address);
+  if (reachable.some((socket) => socket.port === servedPort(pod, frontend.protocol, port))) return null;
   const object = objectAt(pod.dev.ns, "socket", `${port}/${protocol}`);
   if (builtCluster(cluster.lab)?.pods.some((one) => one.address === address && one.isTerminating)) {
     const message = `${podText(pod)} is terminating and no longer listens, but it is still an endpoint of the ${serviceText(frontend)}`;
     return fault("no-listener", object, message);
   }
-  const other = all!.find((socket) => socket.port === port && socket.protocol !== protocol);
+  const other = all.find((socket) => socket.port === port && socket.protocol !== protocol);
   if (other !== undefined) {
     const message = `The ${serviceText(frontend)} has the targetPort ${port}/${protocol}, but ${podText(pod)} listens on ${listenerText(other)}. Set \`protocol: ${other.protocol.toUpperCase()}\` for that port`;
     return fault("no-listener", object, message);
@@ -175,8 +172,7 @@ function sourceRangeFault(failure: Failure, node: NodeState, frontend: Frontend,
 }
 
 /** Explains a request for a Service that a node did not translate, although its rules have endpoints. */
-function bypassFault(cluster: ClusterState, failure: Failure, hop: Hop, frontend: Frontend): Fault | null {
-  const node = cluster.node(hop.machine)!;
+function bypassFault(node: NodeState, failure: Failure, hop: Hop, frontend: Frontend): Fault | null {
   const { table = "", chain = "", machine } = failure.request.fate;
   const { src, dst, daddr } = hop.before;
   if (frontend.kind === "external" && /^KUBE-.*FIREWALL$|^firewall-/.test(chain))
@@ -191,7 +187,7 @@ function bypassFault(cluster: ClusterState, failure: Failure, hop: Hop, frontend
   }
   // The user's firewall or a route can stop the packet before its translation.
   const isStopped =
-    chain !== "" && ![table, chain].some((name) => cluster.lab.orchestrators.managesRules(name));
+    chain !== "" && ![table, chain].some((name) => failure.lab.orchestrators.managesRules(name));
   if (machine === node.name && (isStopped || (mode === "ipvs" && chain === ""))) return null;
   // A drop that precedes every decision, such as one by the NIC, says nothing about the rules.
   if (
@@ -324,7 +320,7 @@ export function serviceFault(cluster: ClusterState, failure: Failure): Fault | n
     if (!changesDestination(hop))
       return frontend.endpoints.length === 0
         ? emptyFault(node, frontend)
-        : bypassFault(cluster, failure, hop, frontend);
+        : bypassFault(node, failure, hop, frontend);
     const endpoint = { address: hop.after.daddr, port: hop.after.dport! };
     // A pod of ServiceLB passes the request on to the cluster IP, which a later hop looks up.
     const { ns } = cluster.podWith(endpoint.address)?.dev ?? {};

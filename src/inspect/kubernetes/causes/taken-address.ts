@@ -5,6 +5,7 @@ import { formatIp4 } from "../../../engine/wire/address.ts";
 import { IPVS_DEVICE } from "../../../kube/proxy/ipvs/proxier.ts";
 import type { Frontend } from "../../../lab/kubernetes/proxy-rules.ts";
 import { ownerOf } from "../../../lab/network/underlay.ts";
+import { firstResult } from "../../../util/first-result.ts";
 import { distinct } from "../../../util/group-by.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
@@ -47,14 +48,11 @@ export function takenFault(cluster: ClusterState, taken: TakenAddress): Fault {
 }
 
 /** Returns the address that a node needed for its tunnel to the pods of another. */
-function takenTunnelEnd(cluster: ClusterState, { journey }: Failure): TakenAddress | undefined {
-  return cluster
-    .visits(journey)
-    .flatMap(({ hop, node }) => {
-      const peer = cluster.nodeWith(hop.after.daddr);
-      return takenAddresses(node).filter(({ frontend }) => frontend.address === peer?.member.dataPath);
-    })
-    .at(0);
+function takenTunnelEnd(cluster: ClusterState, { journey }: Failure): TakenAddress | null {
+  return firstResult(cluster.visits(journey), ({ hop, node }) => {
+    const peer = cluster.nodeWith(hop.after.daddr);
+    return takenAddresses(node).find(({ frontend }) => frontend.address === peer?.member.dataPath);
+  });
 }
 
 /** A node ignores the ARP requests that come from one of its addresses. */
@@ -63,12 +61,10 @@ function takenArpSender(
   { journey, reason, machine }: Failure,
 ): TakenAddress | undefined {
   const nextHop = reason.startsWith("NEIGH_") ? journey.fate.hopAddr : undefined;
-  const node =
-    nextHop === undefined
-      ? undefined
-      : cluster.nodes.find(
-          (one) => one.owns(nextHop) || one.frontends.some(({ address }) => address === nextHop),
-        );
+  if (nextHop === undefined) return undefined;
+  const node = cluster.nodes.find(
+    (one) => one.owns(nextHop) || one.frontends.some(({ address }) => address === nextHop),
+  );
   return node && takenAddresses(node).find(({ owner }) => owner === machine);
 }
 
