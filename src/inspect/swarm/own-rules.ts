@@ -1,13 +1,11 @@
 /** Tells Docker's rules from the user's by their form, which dumps show too. The detectors, the search and the gate all ask here. */
 
+import { IPPROTO_SCTP } from "../../engine/wire/ipv4.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { lists, tests } from "../../lab/rules/conditions.ts";
 import { isSourceNat, type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { CONVENTIONS } from "../../lab/swarm/conventions.ts";
 import { chainsOf } from "../state/missing-rules.ts";
-
-/** Docker isolates the ingress address of a task for this protocol too, which tells its rules from a user's. */
-const SCTP = 132;
 
 /** The chain of one of Docker's jumps, and its target. */
 const JUMP = /^(FORWARD|DOCKER(?!-USER)\S*) DOCKER(-|$)/;
@@ -39,9 +37,10 @@ export function purposeOf(lab: Lab, rule: RuleView): Purpose | null {
   if (action === "chain" && table === "filter") return JUMP.test(chainsOf(rule).join(" ")) ? "jump" : null;
   if (action !== "DROP" && !isSourceNat(rule)) return null;
   const fields = fieldsOf(rule);
+  // Docker isolates the ingress address of a task for SCTP too, which tells its rules from a user's.
   if (ns.name !== "host")
     return /^(dst protocol|protocol src)$/.test(fields) &&
-      rulesOf(ns, "filter").some((other) => lists(other, { protocol: SCTP }))
+      rulesOf(ns, "filter").some((other) => lists(other, { protocol: IPPROTO_SCTP }))
       ? "ingress"
       : null;
   if (!isForBridge(rule)) return null;

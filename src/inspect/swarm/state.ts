@@ -94,7 +94,7 @@ export function servicesCalled({ replica }: SwarmState, host: string): ServiceOb
   );
 }
 
-export const tasksOf = ({ replica }: SwarmState, { id }: ServiceObject): TaskObject[] =>
+export const tasksOf = ({ replica }: Pick<SwarmState, "replica">, { id }: ServiceObject): TaskObject[] =>
   [...replica.tasks.values()].filter(({ serviceId, desired }) => serviceId === id && mayRun(desired));
 
 export const isRunning = ({ status }: TaskObject): boolean => status.state === "running";
@@ -118,9 +118,6 @@ export function publishText({ publishedPort, targetPort, protocol, mode }: PortC
   return `published=${publishedPort},target=${targetPort}${options}`;
 }
 
-export const updateService = ({ manager }: SwarmState, { spec }: ServiceObject, options: string): Step[] =>
-  step("workload", manager, spec.name, `docker service update -d ${options} ${spec.name}`);
-
 /** Returns the step that runs `docker service update` with exactly these arguments. */
 export const runUpdate = ({ manager }: SwarmState, name: string, ...words: Word[]): Step[] =>
   docker(manager, name, "service", "update", ...words, name);
@@ -129,10 +126,10 @@ export const setAvailability = ({ manager }: SwarmState, node: string, to: Avail
   docker(manager, node, "node", "update", "--availability", to, node);
 
 /** Returns a remedy that updates a service and waits for its new tasks. */
-export const serviceUpdate = (swarm: SwarmState, service: ServiceObject, options: string): Remedy =>
+export const serviceUpdate = (swarm: SwarmState, service: ServiceObject, ...options: Word[]): Remedy =>
   disruptive(
     `restarts the tasks of ${service.spec.name}`,
-    updateService(swarm, service, options),
+    runUpdate(swarm, service.spec.name, "-d", ...options),
     wait(rolloutS(swarm, service)),
   );
 
@@ -172,11 +169,8 @@ export function attachRemedies(lab: Lab, machine: string, container: Container, 
   if (!service && overlay !== undefined && !overlay.attachable) return [];
   const attach =
     swarm && service
-      ? serviceUpdate(swarm, service, `--network-add ${network}`)
-      : remedy(
-          step("workload", machine, network, `docker network connect ${network} ${container.name}`),
-          wait(5),
-        );
+      ? serviceUpdate(swarm, service, "--network-add", network)
+      : remedy(docker(machine, network, "network", "connect", network, container.name), wait(5));
   const servers = serversOn(lab, swarm, network);
   const note = `It lets ${service?.spec.name ?? container.name} reach all of the network ${network}: ${listText(servers, MAX_NAMED)}.`;
   return [servers.length > 1 ? { ...attach, note } : attach];

@@ -2,7 +2,7 @@
 
 import { formatCidr } from "../../../engine/wire/address.ts";
 import type { Lab } from "../../../lab/lab.ts";
-import type { NetworkObject, ServiceObject } from "../../../swarm/api/objects.ts";
+import { type NetworkObject, needsIngress, type ServiceObject } from "../../../swarm/api/objects.ts";
 import { firstResult } from "../../../util/first-result.ts";
 import { type Fault, type FinishedCommand, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
@@ -47,10 +47,9 @@ export function waitingTasksFault(swarm: SwarmState, service: ServiceObject, mac
     ({ serviceId, status }) => serviceId === service.id && status.err.includes("addresses may be exhausted"),
   );
   if (!waiting.some(({ allocated }) => !allocated || isRejected)) return null;
-  const isPublished = service.spec.ports.some(({ mode }) => mode === "ingress");
   const what = `${waiting.length} of the tasks of ${service.spec.name}`;
   const networks = [...swarm.replica.networks.values()].filter(({ id, ingress }) =>
-    ingress ? isPublished : service.spec.task.networks.includes(id),
+    ingress ? needsIngress(service.spec) : service.spec.task.networks.includes(id),
   );
   return firstResult(networks, (network) => poolFault(swarm, network, machine, what));
 }

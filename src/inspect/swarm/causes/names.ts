@@ -7,7 +7,6 @@ import { type DiagnosisContext, type Fault, fault } from "../../failure/failure.
 import { objectAt } from "../../failure/object.ts";
 import type { Lookup } from "../../failure/orchestrator.ts";
 import { CONVERGE_S, type Remedy, remedy, wait } from "../../fix/remedy.ts";
-import { command } from "../../fix/shell-line.ts";
 import { hasFleetingData } from "../local-data.ts";
 import {
   allContainers,
@@ -25,7 +24,6 @@ import { noTaskFault, staleNodeFault } from "./backend.ts";
 
 /** Returns the remedies that attach the client to a service's network, or the service to one of the client's. One that loses data comes last. */
 function sharingRemedies(
-  { lab }: DiagnosisContext,
   swarm: SwarmState,
   service: ServiceObject,
   machine: string,
@@ -41,9 +39,9 @@ function sharingRemedies(
       !own.includes(network) && (client?.networkNames.includes(network.name) ?? network.attachable),
   );
   const joins =
-    client === undefined ? [] : own.flatMap(({ name }) => attachRemedies(lab, machine, client, name));
+    client === undefined ? [] : own.flatMap(({ name }) => attachRemedies(swarm.lab, machine, client, name));
   const moves = theirs.map(({ name }) => ({
-    ...serviceUpdate(swarm, service, command("--network-add", name)),
+    ...serviceUpdate(swarm, service, "--network-add", name),
     ...(own.length > 0 && { note: `Every container on ${name} then reaches ${service.spec.name}.` }),
   }));
   const caller = client && serviceOfContainer(swarm, client);
@@ -62,7 +60,7 @@ function serviceNameFault(context: DiagnosisContext, { name, machine, netns }: L
     named.find(({ spec }) => client?.name.startsWith(spec.name.replace(/[^_]*$/, ""))) ?? named.at(0);
   if (service === undefined) return null;
   const networks = service.spec.task.networks.flatMap((id) => swarm.replica.networks.get(id)?.name ?? []);
-  const sharing = sharingRemedies(context, swarm, service, machine, client);
+  const sharing = sharingRemedies(swarm, service, machine, client);
   if (!networks.some((network) => client?.networkNames.includes(network) ?? true)) {
     const place = networks.length === 0 ? "has no overlay network" : `is on ${networks.join(", ")}`;
     const reason = `The name ${name} resolves only on the service's own networks: it ${place}, and the client shares none with it`;

@@ -25,6 +25,8 @@ import {
 } from "../state.ts";
 import { noTaskFault } from "./backend.ts";
 
+const adding = (port: PortConfig): string[] => ["--publish-add", publishText(port)];
+
 /** `--publish-rm` ignores the published port: it removes all with that target, protocol and mode. */
 function republish(
   swarm: SwarmState,
@@ -39,19 +41,17 @@ function republish(
       protocol === port.protocol &&
       mode === port.mode,
   );
-  const adding = (all: readonly PortConfig[]) =>
-    all.map((one) => `--publish-add ${publishText(one)}`).join(" ");
+  const removal = ["--publish-rm", publishText(port)];
   const update = (changed: readonly PortConfig[]) =>
-    serviceUpdate(
-      swarm,
-      service,
-      `--publish-rm ${publishText(port)} ${adding(changed.map((one) => ({ ...one, ...change })))}`,
-    );
+    serviceUpdate(swarm, service, ...removal, ...changed.flatMap((one) => adding({ ...one, ...change })));
   // A wrong target is wrong for all of them.
   if (others.length === 0 || change.targetPort !== undefined) return update([port, ...others]);
   // The same update cannot add them again, because it skips the ports that the service had before.
   const first = update([port]);
-  return { ...first, steps: [...first.steps, ...serviceUpdate(swarm, service, adding(others)).steps] };
+  return {
+    ...first,
+    steps: [...first.steps, ...serviceUpdate(swarm, service, ...others.flatMap(adding)).steps],
+  };
 }
 
 const closedPort = ({ machine, wire }: Failure, message: string, ...remedies: Remedy[]): Fault =>
@@ -96,9 +96,7 @@ function publishRemedies({ lab, wire }: Failure, swarm: SwarmState): Remedy[] {
           mode: "ingress",
         });
     }
-  return [...offers].map(([service, port]) =>
-    serviceUpdate(swarm, service, `--publish-add ${publishText(port)}`),
-  );
+  return [...offers].map(([service, port]) => serviceUpdate(swarm, service, ...adding(port)));
 }
 
 /** Explains a closed port of a Docker host by what Docker would publish there. */

@@ -22,9 +22,6 @@ export function hasLearnedEntry(lab: Lab, { node, ns }: OverlayNode, { ip, dev }
   return dockerdOf(node.machine)?.controller.overlay?.peerDb.isRefused(ip) === true;
 }
 
-export const isBalancer = ({ ns }: Endpoint): boolean =>
-  ns.name === "ingress_sbox" || ns.name.startsWith("lb-");
-
 /** In dumps, all other nodes have the manager as a gossip peer, and lack only that one of its endpoints. */
 function isUnannounced(lab: Lab, { parts, endpoints }: Overlay, endpoint: Endpoint): boolean {
   const { node } = endpoint;

@@ -8,6 +8,7 @@ import type { Neighbour } from "../../../engine/inet/neighbour.ts";
 import { formatIp4, formatMac } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { dumpOf } from "../../../lab/dumped-netns.ts";
+import { isBalancer } from "../../../lab/inventory.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
@@ -19,7 +20,7 @@ import { localFinding, type Mismatch } from "../../failure/mismatch.ts";
 import { objectAt } from "../../failure/object.ts";
 import { ipLink, permanentNeighbour, permanentRemote, restoration, type Step } from "../../fix/remedy.ts";
 import { dockerRestart, onlyNetworks } from "../state.ts";
-import { hasLearnedEntry, isBalancer, LEARNED_DEFECT, unannouncedFault } from "./defects.ts";
+import { hasLearnedEntry, LEARNED_DEFECT, unannouncedFault } from "./defects.ts";
 import { type Endpoint, endpointText, type Overlay, type OverlayNode } from "./overlays.ts";
 
 /** A finding about the entries that one node has for another. */
@@ -85,12 +86,7 @@ function tablesOf({ ns, tunnel }: OverlayNode): Tables {
 }
 
 /** `endpoints` are on one node. */
-function learnedFinding(
-  lab: Lab,
-  part: OverlayNode,
-  endpoints: readonly Endpoint[],
-  isLatent: boolean,
-): EntryFinding {
+function learnedFinding(lab: Lab, part: OverlayNode, endpoints: readonly Endpoint[]): EntryFinding {
   const [{ node, ns, tunnel }, [first]] = [part, endpoints];
   const problem = `no permanent FDB entry for ${shortList(endpoints.map(endpointText))}`;
   const steps = endpoints.map((one) => fdbSteps(tunnel, one));
@@ -102,8 +98,6 @@ function learnedFinding(
     cause: fault("overlay-state", objectAt(ns, "fdb", formatIp4(first.ip)), message, remedies),
     link: { from: node.name, to: first.node.name, state: "fails" },
     endpoints,
-    isLatent,
-    isHarmless: isBalancer(first),
   };
 }
 
@@ -130,8 +124,14 @@ function checkDefects(lab: Lab, overlay: Overlay, part: OverlayNode, tables: Tab
     (one) => neighbours.has(one.ip) && !fdb.get(macOf(one.dev))?.state && hasLearnedEntry(lab, part, one),
   );
   const isLatent = (one: Endpoint): boolean => fdbProblem(fdb.get(macOf(one.dev)), one) === null;
-  const groups = groupBy(learned, (one) => `${one.node.name} ${isBalancer(one)} ${isLatent(one)}`);
-  return [...unannounced, ...groups.map((group) => learnedFinding(lab, part, group, isLatent(group[0])))];
+  const isHarmless = ({ ns }: Endpoint): boolean => isBalancer(lab.orchestrators.roleOf(ns.name));
+  const groups = groupBy(learned, (one) => `${one.node.name} ${isHarmless(one)} ${isLatent(one)}`);
+  const findings = groups.map((group) => ({
+    ...learnedFinding(lab, part, group),
+    isLatent: isLatent(group[0]),
+    isHarmless: isHarmless(group[0]),
+  }));
+  return [...unannounced, ...findings];
 }
 
 /** Returns a finding for each node whose endpoints `part` cannot reach. Its remedy writes what dockerd would. */

@@ -2,10 +2,10 @@
 
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { dumpOf } from "../../../lab/dumped-netns.ts";
+import { isBalancer } from "../../../lab/inventory.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { dumpedServiceAt } from "../../../lab/swarm/dumps.ts";
-import { servicesAt } from "../../../lab/swarm/map-state.ts";
-import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
+import { managersOf, servicesAt } from "../../../lab/swarm/map-state.ts";
 import { isRunning, type SwarmState, tasksOf } from "../state.ts";
 import { Balancer, type MeshPort } from "./balancer.ts";
 import { dumpedServices } from "./dumped-services.ts";
@@ -52,16 +52,15 @@ function membersOf(lab: Lab, overlay: Overlay): Members {
     const { node, ns } = endpoint;
     const role = lab.orchestrators.roleOf(ns.name);
     const dump = dumpOf(lab, node.name);
-    const isBalancer = role === "ingress" || role === "balancer";
     const owner = dump === undefined ? (servicesAt(lab, ns)[0] ?? "") : dumpedServiceAt(dump, ns.path);
-    if (isBalancer) balancers.push(new Balancer(endpoint));
-    if (isBalancer || owner !== null) owners.set(endpoint, owner ?? "");
+    if (isBalancer(role)) balancers.push(new Balancer(endpoint));
+    if (isBalancer(role) || owner !== null) owners.set(endpoint, owner ?? "");
     isIngress ||= role === "ingress";
   }
   return { overlay, isIngress, balancers, owners };
 }
 
-function declared(swarm: SwarmState, { overlay, owners, isIngress }: Members): Promises {
+function declared(swarm: Pick<SwarmState, "replica">, { overlay, owners, isIngress }: Members): Promises {
   const { networks, services: all } = swarm.replica;
   const services = [...all.values()].flatMap((service): IntendedService | [] => {
     const vip = service.vips.find(({ networkId }) => networks.get(networkId)?.vni === overlay.vni);
@@ -88,10 +87,7 @@ function declared(swarm: SwarmState, { overlay, owners, isIngress }: Members): P
 /** Returns the intended state of each overlay network. */
 export function intendedNetworks(lab: Lab, overlays: readonly Overlay[]): IntendedNetwork[] {
   // A manager without a quorum may be out of date.
-  const [leader] = [...lab.machines.values()].flatMap((machine): SwarmState | [] => {
-    const manager = machine.isOn ? dockerdOf(machine)?.membership?.manager : null;
-    return manager?.leading ? { lab, manager: machine.name, replica: manager.replica } : [];
-  });
+  const leader = managersOf(lab).find(({ leading }) => leading !== null);
   return overlays.map((overlay) => {
     const members = membersOf(lab, overlay);
     return { ...members, ...(leader === undefined ? dumpedServices(members) : declared(leader, members)) };
