@@ -32,6 +32,15 @@ export interface HostPort {
 const holderOf = ({ kernel }: Machine, address: number): NetNs | undefined =>
   kernel.namespaces.find((ns) => attachmentsIn(ns).some(({ addr }) => addr === address));
 
+const portOfRule = (rule: RuleView, ns: NetNs, address: number): HostPort[] =>
+  meshPortOf(rule).map(({ proto, port }) => ({
+    protocol: protoName(proto),
+    port,
+    address,
+    ns,
+    target: rule.nat?.minPort || port,
+  }));
+
 /** Docker appends the rule of a new container, so the last rule for a port is the newest. */
 function portsOfRules(machine: Machine): HostPort[] {
   return rulesOf(machine.hostNs, "nat")
@@ -39,16 +48,7 @@ function portsOfRules(machine: Machine): HostPort[] {
     .flatMap((rule) => {
       const ns =
         rule.chain === "DOCKER" && rule.nat !== null ? holderOf(machine, rule.nat.minAddr) : undefined;
-      const address = onlyValue(rule, "dst") ?? 0;
-      return ns === undefined
-        ? []
-        : meshPortOf(rule).map(({ proto, port }) => ({
-            protocol: protoName(proto),
-            port,
-            address,
-            ns,
-            target: rule.nat!.minPort || port,
-          }));
+      return ns === undefined ? [] : portOfRule(rule, ns, onlyValue(rule, "dst") ?? 0);
     });
 }
 
@@ -76,13 +76,8 @@ export function containerPortsOf(lab: Lab, machine: Machine): HostPort[] {
 
 export function hostPortsOf(lab: Lab, machine: Machine): HostPort[] {
   const ns = ingressSandboxOf(machine.hostNs);
-  const mesh =
-    ns === null
-      ? []
-      : rulesOf(ns, "mangle")
-          .flatMap((rule) => (rule.action === "MARK" ? meshPortOf(rule) : []))
-          .map(({ proto, port }) => ({ protocol: protoName(proto), port, address: 0, ns, target: port }));
-  return [...containerPortsOf(lab, machine), ...mesh];
+  const marks = ns === null ? [] : rulesOf(ns, "mangle").filter(({ action }) => action === "MARK");
+  return [...containerPortsOf(lab, machine), ...marks.flatMap((rule) => portOfRule(rule, rule.ns, 0))];
 }
 
 /** An int32 address and a port. */
