@@ -57,14 +57,10 @@ const knownKeys = new WeakMap<RuleSpec, string>();
 /** Releases differ in comments, counters and the order of matches. */
 function keyOf({ origin }: Pick<RuleView, "origin">): string {
   if (origin.tool === "nft") return origin.rule!.text();
-  const { spec } = origin.rule!;
-  const known = knownKeys.get(spec);
-  if (known !== undefined) return known;
-  const { ip, matches, target } = spec;
-  const deciding = matches.filter(({ name }) => name !== "comment" && name !== "nfacct");
-  const key = saveRule({ ip, target, matches: deciding.sort((a, b) => (a.name < b.name ? -1 : 1)) });
-  knownKeys.set(spec, key);
-  return key;
+  return knownKeys.getOrInsertComputed(origin.rule!.spec, ({ ip, matches, target }) => {
+    const deciding = matches.filter(({ name }) => name !== "comment" && name !== "nfacct");
+    return saveRule({ ip, target, matches: deciding.sort((a, b) => (a.name < b.name ? -1 : 1)) });
+  });
 }
 
 export const identityOf = (rule: RuleView): string => `${chainText(rule)} ${keyOf(rule)}`;
