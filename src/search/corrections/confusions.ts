@@ -1,10 +1,19 @@
-/** Corrects a rule that selects the right packets, but has a similar word in place of the one that it needs. */
+/** Corrects a rule that has a similar word in place of the one that it needs. */
 
 import { COUNTS, tests } from "../../lab/rules/conditions.ts";
-import type { RuleView } from "../../lab/rules/view.ts";
+import { type RuleView, tableFamilyOf } from "../../lab/rules/view.ts";
+import type { Edit } from "../listers/edit.ts";
 import { isDrop } from "../listers/rules.ts";
-import type { ListedSetting } from "../settings/setting.ts";
-import { atPackets, atSettings, corrected, doubtful, withControl } from "./correction.ts";
+import { fieldsOf, type ListedSetting, rewritten } from "../settings/setting.ts";
+import {
+  atPackets,
+  atSettings,
+  corrected,
+  doubtful,
+  type Scene,
+  USELESS,
+  withControl,
+} from "./correction.ts";
 import { copiesMark } from "./marks.ts";
 import { concerns } from "./near-misses.ts";
 import { missedClauses } from "./packets.ts";
@@ -80,3 +89,22 @@ export const confusions = atPackets(
     });
   }),
 );
+
+/** IPv6 has its own ICMP, without which neighbour discovery fails. No request reaches such a rule. */
+export const icmpOfIpv4 = ({ config }: Scene): Edit[] =>
+  config.settings.flatMap((setting) => {
+    const { rule, text } = setting;
+    if (rule?.action !== "ACCEPT" || !/^(ip6|inet)$/.test(tableFamilyOf(rule))) return [];
+    // A table for both families may need both protocols.
+    const value = tableFamilyOf(rule) === "inet" ? "{ icmp, ipv6-icmp }" : "ipv6-icmp";
+    return fieldsOf(setting, "protocol")
+      .filter((field) => field.value === "icmp")
+      .map((field) =>
+        corrected(
+          setting,
+          rewritten(text, [[field, value]]),
+          "wants the protocol icmp, which only IPv4 has",
+          USELESS,
+        ),
+      );
+  });

@@ -20,7 +20,7 @@ import { flowRenewal } from "../listers/old-entries.ts";
 import { isDefaultDeny, isInterception } from "../listers/rules.ts";
 import { Configuration } from "../settings/configuration.ts";
 import { isManaged } from "../settings/managed-rules.ts";
-import { confusions } from "./confusions.ts";
+import { confusions, icmpOfIpv4 } from "./confusions.ts";
 import { copies, withCopies } from "./copies.ts";
 import { isTypo, type Scene } from "./correction.ts";
 import { lostOptions } from "./lost-options.ts";
@@ -31,7 +31,7 @@ import { omittedRoutes } from "./omitted-routes.ts";
 import { omittedRules } from "./omitted-rules.ts";
 import { overwrittenMarks } from "./overwritten-marks.ts";
 import { isRead, packetsOf } from "./packets.ts";
-import { icmpOfIpv4, wrongValues } from "./wrong-values.ts";
+import { wrongValues } from "./wrong-values.ts";
 
 /** In a larger lab, only the routers and the machines on the packets' path are read. */
 const SMALL_LAB_MACHINES = 24;

@@ -1,13 +1,13 @@
 /** The reason that each kind of correction gives, and the purpose that its line may have instead. */
 
 import { expect, test } from "vitest";
-import { confusions } from "../../../src/search/corrections/confusions.ts";
+import { confusions, icmpOfIpv4 } from "../../../src/search/corrections/confusions.ts";
 import type { Scene } from "../../../src/search/corrections/correction.ts";
 import { lostOptions } from "../../../src/search/corrections/lost-options.ts";
 import { misplaced } from "../../../src/search/corrections/misplaced.ts";
 import { nearMisses } from "../../../src/search/corrections/near-misses.ts";
 import { omittedRoutes } from "../../../src/search/corrections/omitted-routes.ts";
-import { icmpOfIpv4, wrongValues } from "../../../src/search/corrections/wrong-values.ts";
+import { wrongValues } from "../../../src/search/corrections/wrong-values.ts";
 import type { Edit } from "../../../src/search/listers/edit.ts";
 import {
   allow,

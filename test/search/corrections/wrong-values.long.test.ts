@@ -1,7 +1,8 @@
 /** Values that lead nowhere, and values on which two objects disagree. */
 
 import { expect, test } from "vitest";
-import { icmpOfIpv4, wrongValues } from "../../../src/search/corrections/wrong-values.ts";
+import { icmpOfIpv4 } from "../../../src/search/corrections/confusions.ts";
+import { wrongValues } from "../../../src/search/corrections/wrong-values.ts";
 import {
   allow,
   dnat,
