@@ -24,7 +24,7 @@ import { bare, type Configuration } from "../settings/configuration.ts";
 import { fieldsOf, valuesOf } from "../settings/setting.ts";
 import { fdbEdit, isOperatorsDevice, wgSet } from "../settings/tunnel-settings.ts";
 import { COSTS, completion, corrected, type Scene, USELESS } from "./correction.ts";
-import { otherEnds, remoteAddresses } from "./wrong-values.ts";
+import { otherEnds, remoteAddresses } from "./tunnel-ends.ts";
 
 const isUnaddressed = ({ addresses }: Configuration, dev: NetDevice): boolean =>
   dev.master === null && !addresses.some((one) => one.dev === dev);
