@@ -1,5 +1,6 @@
 /** Corrects a rule that takes a mark from a packet before another object tests it. */
 
+import { hex } from "../../engine/libxtables/values.ts";
 import { isSameRule } from "../../inspect/failure/object.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import type { MarkChange } from "../../lab/rules/visits.ts";
@@ -9,8 +10,6 @@ import { COSTS, corrected, type Scene, titleOf } from "./correction.ts";
 import { includes } from "./flaws.ts";
 import { bitsOf, passesMark } from "./marks.ts";
 import { missedClauses } from "./packets.ts";
-
-const hex = (bits: number): string => `0x${(bits >>> 0).toString(16)}`;
 
 /** Returns the listing of a rule that writes only the bits which `test` ignores, if its own mark fits them. */
 function masked(setting: ListedSetting, test: Field): string | undefined {

@@ -10,7 +10,7 @@ import { type IpTunnelParms, ipTunnelOf } from "../../engine/drivers/ip-tunnel.t
 import { type WgDevice, wgOf } from "../../engine/drivers/wireguard/device.ts";
 import type { WgPeer } from "../../engine/drivers/wireguard/peer.ts";
 import { NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
-import { type VxlanConfig, vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
+import { VXLAN_DEFAULTS, type VxlanConfig, vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { GRE_CSUM, GRE_KEY } from "../../engine/wire/gre.ts";
 import { formatIp, formatIpPort, formatIpPrefix, ipIsMulticast } from "../../engine/wire/ip-address.ts";
@@ -29,7 +29,6 @@ import { type ListedSetting, macNumber, quoted, type Setting } from "./setting.t
 
 /** The devices that a tunnel module creates when it loads. They stay down. */
 export const FALLBACK_DEVICES = /^(tunl|gre|gretap|erspan)0$/;
-const DEFAULT_AGEING_S = 300;
 
 type Options = Readonly<Record<string, string | number | boolean | undefined>>;
 
@@ -58,7 +57,7 @@ function vxlanOptions(cfg: VxlanConfig): Options {
     ttl: cfg.ttlInherit ? "inherit" : ttl,
     tos: tos === 1 ? "inherit" : tos && `0x${tos.toString(16)}`,
     df: ["", "set", "inherit"][cfg.df],
-    ageing: ageingSec !== DEFAULT_AGEING_S && `${ageingSec}`,
+    ageing: ageingSec !== VXLAN_DEFAULTS.ageingSec && `${ageingSec}`,
     maxaddress: cfg.maxAddresses,
     noudpcsum: !cfg.udpCsum && cfg.family !== 6,
     udp6zerocsumtx: cfg.zeroCsum6Tx,

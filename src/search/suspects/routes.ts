@@ -7,7 +7,7 @@ import { formatIp, formatIpPrefix, ipFamily, isIp6 } from "../../engine/wire/ip-
 import { changesDestination } from "../../inspect/causes/nat.ts";
 import { objectAt, policyRuleObject, routeObject } from "../../inspect/failure/object.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
-import { ipRoute, ipRule, iptables, run, type Step } from "../../inspect/fix/remedy.ts";
+import { ipRoute, ipRule, iptables, nft, type Step } from "../../inspect/fix/remedy.ts";
 import { cacheFlush, replyTable } from "../../inspect/fix/route-edits.ts";
 import {
   type Attachment,
@@ -55,14 +55,12 @@ function replyMark(visit: Visit, forward: RuleView, called: string): { steps: St
     const rule = `-A PREROUTING -m conntrack --ctorigdst ${called} --ctdir REPLY -j MARK --set-mark ${mark}/${mark}`;
     return { steps: iptables(ns, "mangle", rule, address), selector };
   }
-  const { family, name } = forward.origin.chain.table;
-  const add = (noun: string, text: string): Step[] =>
-    run("nft", ns, name, "nft", "add", noun, family, name, REPLY_CHAIN, text);
+  const { table } = forward.origin.chain;
   const match = `ct direction reply ct original ${isIp6(address) ? "ip6" : "ip"} daddr ${called}`;
   const steps = [
     // It follows the user's own rules for marks, which have the priority -150.
-    ...add("chain", "{ type filter hook prerouting priority -140; }"),
-    ...add("rule", `${match} meta mark set meta mark | ${mark}`),
+    ...nft(ns, table, "add", "chain", REPLY_CHAIN, "{ type filter hook prerouting priority -140; }"),
+    ...nft(ns, table, "add", "rule", REPLY_CHAIN, `${match} meta mark set meta mark | ${mark}`),
   ];
   return { steps, selector };
 }
