@@ -31,15 +31,12 @@ function fieldsAt(owner: Listed, { isOriginal, mask }: Clause, { values }: Choic
   });
 }
 
-/** Gives access to a named set of a rule. */
-export type SetEditor = (name: string) => NamedSet & { elementOf(text: string): Listed };
-
 /** The clauses must be in the order of the listing. One that it spells in another way, or only implies, has no value to correct. */
 export function settingOf(
   owner: Setting & Listed,
   clauses: readonly Clause[],
   comment = "",
-  editor?: SetEditor,
+  setNamed?: (name: string) => NamedSet,
 ): ListedSetting {
   const text =
     comment === "" ? owner.text : owner.text.replace(`"${comment}"`, (all) => " ".repeat(all.length));
@@ -47,7 +44,7 @@ export function settingOf(
   const place = (clause: Clause): PlacedClause => {
     const { keyword, spell, part, isNegated } = clause;
     const at = keyword === "" ? cursor : offsetOf(text, keyword, cursor);
-    const set = spell && clause.set !== undefined ? editor!(clause.set) : undefined;
+    const set = spell && clause.set !== undefined ? setNamed!(clause.set) : undefined;
     const choices = spell?.().map((one) =>
       set
         ? fieldsAt(set.elementOf(one.text), clause, one, 0)

@@ -7,25 +7,26 @@ import { ipSetsOf } from "../../engine/netfilter/ipset/ip-sets.ts";
 import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { objectAt, ruleObject } from "../../inspect/failure/object.ts";
 import { isFirewallds } from "../../inspect/fix/firewalld.ts";
-import { run, type Step } from "../../inspect/fix/remedy.ts";
+import { nft, run, type Step } from "../../inspect/fix/remedy.ts";
 import { duplication, replacement } from "../../inspect/fix/rule-edits.ts";
 import { chainsOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { everyRule, positionText, type RuleView, specText, tableFamilyOf } from "../../lab/rules/view.ts";
 import { elementText } from "../../userland/net/ipset/elements.ts";
 import { setElementText } from "../../userland/net/nft/list-set.ts";
-import { type SetEditor, settingOf } from "./clauses.ts";
+import { settingOf } from "./clauses.ts";
 import { isChangeable, isManaged } from "./managed-rules.ts";
-import { type Listed, type ListedSetting, quoted } from "./setting.ts";
+import { type Listed, type ListedSetting, type NamedSet, quoted } from "./setting.ts";
 
-/** `edit` returns the steps that add or delete an element. */
-function elementOf(
+/** `edit` returns the steps that add or delete an element, and `textOf` spells the element with some values. */
+const namedSet = (
   ns: NetNs,
   name: string,
-  text: string,
   edit: (isAdded: boolean, text: string) => Step[],
-): Listed {
-  return {
+  textOf: (values: readonly string[], protocol: string) => string,
+): NamedSet => ({
+  add: (values, protocol) => edit(true, textOf(values, protocol)),
+  elementOf: (text) => ({
     ns,
     object: objectAt(ns, "set", name),
     code: "firewall",
@@ -34,37 +35,23 @@ function elementOf(
     text,
     replace: (other) => [...edit(false, text), ...edit(true, other)],
     extend: (other) => edit(true, other),
-  };
+  }),
+});
+
+function ipSet(ns: NetNs, name: string): NamedSet {
+  const { parts, kind } = ipSetsOf(ns).get(name).set.type;
+  const edit = (isAdded: boolean, text: string): Step[] =>
+    run("iptables", ns, name, "ipset", isAdded ? "add" : "del", name, text);
+  return namedSet(ns, name, edit, (values, protocol) =>
+    values.map((one, i) => (parts[i] === "port" && kind !== "bitmap" ? `${protocol}:${one}` : one)).join(),
+  );
 }
 
-const ipSets =
-  (ns: NetNs): SetEditor =>
-  (name) => {
-    const { parts, kind } = ipSetsOf(ns).get(name).set.type;
-    const edit = (isAdded: boolean, text: string): Step[] =>
-      run("iptables", ns, name, "ipset", isAdded ? "add" : "del", name, text);
-    return {
-      elementOf: (text) => elementOf(ns, name, text, edit),
-      add: (values, protocol) =>
-        edit(
-          true,
-          values
-            .map((one, i) => (parts[i] === "port" && kind !== "bitmap" ? `${protocol}:${one}` : one))
-            .join(),
-        ),
-    };
-  };
-
-const nftSets =
-  (ns: NetNs, { family, name: table }: NftTable): SetEditor =>
-  (name) => {
-    const edit = (isAdded: boolean, text: string): Step[] =>
-      run("nft", ns, table, "nft", isAdded ? "add" : "delete", "element", family, table, name, `{ ${text} }`);
-    return {
-      elementOf: (text) => elementOf(ns, name, text, edit),
-      add: (values) => edit(true, values.join(" . ")),
-    };
-  };
+function nftSet(ns: NetNs, table: NftTable, name: string): NamedSet {
+  const edit = (isAdded: boolean, text: string): Step[] =>
+    nft(ns, table, isAdded ? "add" : "delete", "element", name, `{ ${text} }`);
+  return namedSet(ns, name, edit, (values) => values.join(" . "));
+}
 
 /** Returns the elements of the sets of both kinds that have a name, even if no rule uses them. */
 export function setElements(ns: NetNs, name: string): Listed[] {
@@ -72,11 +59,11 @@ export function setElements(ns: NetNs, name: string): Listed[] {
   const set = ipSetsOf(ns).find(name)?.set;
   const entries = set instanceof IpSet ? set.entries().filter(({ nomatch }) => !nomatch) : [];
   return [
-    ...entries.map((entry) => ipSets(ns)(name).elementOf(elementText(set!.type, entry))),
+    ...entries.map((entry) => ipSet(ns, name).elementOf(elementText(set!.type, entry))),
     ...nftOf(ns).tables.flatMap((table) => {
       const own = table.set(name);
       const elements = own?.updatedByPackets === false ? own.elements : [];
-      return elements.map((one) => nftSets(ns, table)(name).elementOf(setElementText(options, own!, one)));
+      return elements.map((one) => nftSet(ns, table, name).elementOf(setElementText(options, own!, one)));
     }),
   ];
 }
@@ -96,8 +83,9 @@ function ruleSetting(rule: RuleView): ListedSetting {
     replace: (text) => replacement(rule, text),
     extend: (text) => duplication(rule, rule, text),
   });
-  const editor = origin.tool === "nft" ? nftSets(ns, origin.chain.table) : ipSets(ns);
-  return settingOf(listed, rule.clauses, rule.comment, editor);
+  return settingOf(listed, rule.clauses, rule.comment, (name) =>
+    origin.tool === "nft" ? nftSet(ns, origin.chain.table, name) : ipSet(ns, name),
+  );
 }
 
 /** An orchestrator, ufw and firewalld write their own rules again, and the jumps to them. */

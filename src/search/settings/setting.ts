@@ -27,7 +27,7 @@ export interface Field extends Token, Pick<Clause, "isOriginal" | "mask"> {
 }
 
 /** A clause with the places of its words in a listing. */
-export interface PlacedClause extends Clause, Partial<NamedSet> {
+export interface PlacedClause extends Clause, Partial<Pick<NamedSet, "add">> {
   /** The offset of its keyword. */
   readonly at: number;
   /** Its alternatives. A concatenation or a map has several fields in each. */
@@ -51,6 +51,7 @@ export interface Listed {
 }
 
 export interface NamedSet {
+  elementOf(text: string): Listed;
   /** Returns the steps that add an element with these values. */
   add(values: readonly string[], protocol: string): Step[];
 }
