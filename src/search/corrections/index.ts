@@ -15,7 +15,7 @@ import { baseChainsBeside, everyRule, type RuleView } from "../../lab/rules/view
 import { hasInventedAddress, inventedNic } from "../../lab/uplink.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { editDistance } from "../../util/suggestion.ts";
-import type { Edit } from "../listers/edit.ts";
+import { type Edit, withRemedyFields } from "../listers/edit.ts";
 import { flowRenewal } from "../listers/old-entries.ts";
 import { isDefaultDeny, isInterception } from "../listers/rules.ts";
 import { Configuration } from "../settings/configuration.ts";
@@ -139,15 +139,8 @@ function withEntryRemoval({ packets }: Scene, edit: Edit): Edit[] {
   if (code !== "nat-no-mapping" || packet === undefined) return [];
   const removal = flowRenewal(packet.ns, [packet.before]);
   const steps = [...edit.steps, ...removal];
-  const remedies = edit.fault.remedies.map((one) => ({ ...one, steps }));
-  return [
-    {
-      ...edit,
-      steps,
-      fault: { ...edit.fault, remedies },
-      ...(edit.control && { control: [...edit.control, ...removal] }),
-    },
-  ];
+  const control = edit.control && { control: [...edit.control, ...removal] };
+  return [{ ...withRemedyFields(edit, { steps }), steps, ...control }];
 }
 
 /** The most objects of one kind that are given the same value, unless theirs is a typo of it. */

@@ -19,7 +19,7 @@ import { objectAt } from "../../inspect/failure/object.ts";
 import { ipAddr, ipLink, type Step, wait } from "../../inspect/fix/remedy.ts";
 import { addressesIn, contains, isTunnelDevice, routeTo, segmentOf } from "../../lab/network/underlay.ts";
 import { distinct } from "../../util/group-by.ts";
-import type { Edit } from "../listers/edit.ts";
+import { type Edit, withRemedyFields } from "../listers/edit.ts";
 import { bare, type Configuration } from "../settings/configuration.ts";
 import { fieldsOf, valuesOf } from "../settings/setting.ts";
 import { fdbEdit, isOperatorsDevice, wgSet } from "../settings/tunnel-settings.ts";
@@ -52,8 +52,7 @@ const bridgePorts = ({ config }: Scene): Edit[] =>
 /** A director calls its virtual IP from that address, and a real server takes such a packet for its own. */
 function forDirector(edit: Edit, vip: IpAddr): Edit {
   const note = `The director itself can no longer call ${formatIp(vip)}.`;
-  const remedies = edit.fault.remedies.map((one) => ({ ...one, formerAddresses: [vip], note }));
-  return { ...edit, fault: { ...edit.fault, remedies } };
+  return withRemedyFields(edit, { formerAddresses: [vip], note });
 }
 
 /**

@@ -4,7 +4,7 @@ import { hex } from "../../engine/libxtables/values.ts";
 import { isSameRule } from "../../inspect/failure/object.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import type { MarkChange } from "../../lab/rules/visits.ts";
-import type { Edit } from "../listers/edit.ts";
+import { type Edit, withRemedyFields } from "../listers/edit.ts";
 import { type Field, fieldsOf, type ListedSetting, rewritten } from "../settings/setting.ts";
 import { COSTS, corrected, type Scene, titleOf } from "./correction.ts";
 import { includes } from "./flaws.ts";
@@ -63,10 +63,7 @@ function withLostTest(edit: Edit, readers: readonly ListedSetting[], old: number
     .find((one) => passesMark(one, old) && !passesMark(one, now));
   if (test === undefined) return edit;
   const note = `The request then no longer has the mark ${hex(old)}, which ${titleOf(test)} tests.`;
-  return {
-    ...edit,
-    fault: { ...edit.fault, remedies: edit.fault.remedies.map((one) => ({ ...one, note })) },
-  };
+  return withRemedyFields(edit, { note });
 }
 
 export function overwriteEdit(scene: Scene, setting: ListedSetting): Edit | null {

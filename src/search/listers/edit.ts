@@ -7,7 +7,7 @@ import type { Cidr } from "../../engine/wire/address.ts";
 import { formatIp, formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { type FaultObject, objectAt } from "../../inspect/failure/object.ts";
-import { ipAddr, ipRoute, type Step } from "../../inspect/fix/remedy.ts";
+import { ipAddr, ipRoute, type Remedy, type Step } from "../../inspect/fix/remedy.ts";
 import type { WrittenRules } from "../../inspect/state/missing-rules.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -99,6 +99,12 @@ export function addressAddition(link: Attachment, code: CauseCode, more: Step[] 
 export const metBy = (found: Edit, rank: Rank, meets: (hop: Hop) => boolean): Edit => ({
   ...found,
   rankAt: (hop) => (meets(hop) ? rank : null),
+});
+
+/** Sets fields in each remedy of an edit. */
+export const withRemedyFields = (found: Edit, fields: Partial<Remedy>): Edit => ({
+  ...found,
+  fault: { ...found.fault, remedies: found.fault.remedies.map((one) => ({ ...one, ...fields })) },
 });
 
 export const stepsOfEdits = (edits: readonly Edit[]): Step[] => edits.flatMap(({ steps }) => steps);
