@@ -77,9 +77,7 @@ export function isContradictory(config: Configuration, setting: ListedSetting): 
         one !== setting &&
         valuesOf(one, "server", "dport").join() === valuesOf(setting, "server", "dport").join(),
     );
-  const hasOwnDst = valuesOf(setting, "dst").some((one) =>
-    config.within(one).some(({ dev }) => dev.ns === ns),
-  );
+  const hasOwnDst = valuesOf(setting, "dst").some((one) => config.owns(ns, one));
   return [
     // A rule sees the bridge, and not its port.
     Boolean(input?.master ?? output?.master),

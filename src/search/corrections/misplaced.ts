@@ -223,7 +223,7 @@ function inOtherChain(config: Configuration, setting: ListedSetting, packet: See
     hookOf(config, rule) === NF_INET_LOCAL_IN
       ? [rule.ns]
       : config.addresses.flatMap(({ dev: { ns } }) =>
-          ns === rule.ns || config.within(packet.before.src!).some(({ dev }) => dev.ns === ns) ? [] : ns,
+          ns === rule.ns || config.owns(ns, packet.before.src!) ? [] : ns,
         );
   if (tests(rule, "dport") && !servers.some((ns) => config.serves(ns, packet.protocol, packet.after.dport!)))
     return [moved(setting, place, predicate(place), { ...purpose, isInUse: false })];

@@ -111,8 +111,7 @@ const tunnelEnds = ({ config }: Scene): Edit[] =>
       const { ns, dev, text } = setting;
       const ends = otherEnds(config, setting);
       const known = config.in(ns).flatMap((one) => (one.dev === dev ? valuesOf(one, "remote") : []));
-      const calls = (end: NetNs): boolean =>
-        known.some((one) => config.within(one).some((own) => own.dev.ns === end));
+      const calls = (end: NetNs): boolean => known.some((one) => config.owns(end, one));
       const peers = remoteAddresses(config, setting).filter(
         (one) => !calls(one.dev.ns) && routeTo(ns, one.addr) && ends.some((end) => end.ns === one.dev.ns),
       );
