@@ -65,14 +65,15 @@ function hasTwin(lab: Lab, { object, correction }: Fault): boolean {
 export function withClosestRule(lab: Lab, found: Fault): Fault {
   if (hasTwin(lab, found)) return withDoubt(found, "an equal rule may be the mistyped one");
   const scene = found.drop === undefined ? null : sceneOf(lab, found);
+  if (scene === null) return found;
   // Neighbour discovery is dropped on a machine that no packet of the connection has reached.
-  const policies =
-    scene?.config.settings.flatMap(({ rule }) => (rule?.stage === "filter" ? baseChainsBeside(rule) : [])) ??
-    [];
-  const drop = [...(scene?.packets.flatMap((one) => one.drop ?? []) ?? []), ...policies].find((one) =>
+  const policies = scene.config.settings.flatMap(({ rule }) =>
+    rule?.stage === "filter" ? baseChainsBeside(rule) : [],
+  );
+  const drop = [...scene.packets.flatMap((one) => one.drop ?? []), ...policies].find((one) =>
     isSameObject(ruleObject(one), found.object),
   );
-  if (scene === null || drop === undefined || isManaged(lab, drop)) return found;
+  if (drop === undefined || isManaged(lab, drop)) return found;
   if (isDefaultDeny(drop))
     return withDoubt(
       found,

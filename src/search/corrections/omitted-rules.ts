@@ -35,10 +35,8 @@ import { admits, admitsReplies, isOfFamily, missedClauses, seenValue } from "./p
 
 /** Returns the subnet of an address if the `others` in its set are all subnets. It is no wider than the narrowest of them. */
 function likeElements(config: Configuration, value: string, others: readonly string[]): string {
-  const [prefixes, [owner]] = [
-    others.map((one) => parseIpPrefix(one)),
-    parseIp(value) === null ? [] : config.within(value),
-  ];
+  const prefixes = others.map((one) => parseIpPrefix(one));
+  const [owner] = config.within(value);
   if (owner === undefined || prefixes.length === 0 || prefixes.some((one) => one === null || isHost(one)))
     return value;
   const length = Math.max(owner.prefixLen, ...prefixes.map((one) => one!.prefixLen));

@@ -3,7 +3,6 @@
 import { hex } from "../../engine/libxtables/values.ts";
 import { isSameRule } from "../../inspect/failure/object.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
-import type { MarkChange } from "../../lab/rules/visits.ts";
 import { type Edit, withRemedyFields } from "../listers/edit.ts";
 import { type Field, fieldsOf, type ListedSetting, rewritten } from "../settings/setting.ts";
 import { COSTS, corrected, type Scene, titleOf } from "./correction.ts";
@@ -37,7 +36,7 @@ function skipping({ rule, text }: ListedSetting, test: Field): string {
 function overwrittenBy(
   { config, packets }: Scene,
   { ns, rule }: ListedSetting,
-): { test: Field; setter: RuleView | undefined; change: MarkChange } | undefined {
+): { test: Field; setter: RuleView | undefined; before: number; after: number } | undefined {
   if (rule === undefined) return undefined;
   const isMissed = (one: ListedSetting): boolean =>
     one.rule === undefined ||
@@ -51,7 +50,7 @@ function overwrittenBy(
       .filter(isMissed)
       .flatMap((one) => fieldsOf(one, "mark"))
       .find((one) => bitsOf(one).mark !== 0 && passesMark(one, before) && !passesMark(one, after));
-    if (test !== undefined) return { test, setter: marks[at - 1]?.rule, change: marks[at] };
+    if (test !== undefined) return { test, setter: marks[at - 1]?.rule, before, after };
   }
   return undefined;
 }
@@ -69,11 +68,7 @@ function withLostTest(edit: Edit, readers: readonly ListedSetting[], old: number
 export function overwriteEdit(scene: Scene, setting: ListedSetting): Edit | null {
   const found = overwrittenBy(scene, setting);
   if (found === undefined) return null;
-  const {
-    test,
-    setter,
-    change: { before, after },
-  } = found;
+  const { test, setter, before, after } = found;
   const settings = scene.config.in(setting.ns);
   const predicate = `overwrites the mark ${test.value}, which ${titleOf(test)} tests`;
   const listing = masked(setting, test);
