@@ -5,6 +5,7 @@ import { discards, letsPass } from "../../lab/rules/action.ts";
 import { conditionsOn, RATES } from "../../lab/rules/conditions.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import { visitedRules } from "../../lab/rules/visits.ts";
+import { isIn } from "./object.ts";
 
 /** A `recent` match that only looks an address up is a list of clients, and has their role first. */
 const limitsOf = (rule: RuleView) =>
@@ -16,13 +17,11 @@ export const isLimit = (rule: RuleView): boolean =>
 
 /** Returns an ACCEPT that has met a dropped packet in all conditions but its limit. A visit does not read limits. */
 export function exhaustedAccept(lost: Journey | null): RuleView | undefined {
-  const { machine, netns, reason } = lost?.fate ?? {};
-  if (reason !== "NETFILTER_DROP") return undefined;
+  if (lost?.fate.reason !== "NETFILTER_DROP") return undefined;
   return visitedRules(lost).find(
     ([rule, { ns, failed, unread }]) =>
       rule.action === "ACCEPT" &&
-      ns.kernel.name === machine &&
-      ns.name === netns &&
+      isIn(lost.fate, ns) &&
       failed.length === 0 &&
       unread.length > 0 &&
       unread.every((part) => limitsOf(rule).some((limit) => limit.part === part)),

@@ -14,6 +14,7 @@ import { serviceArguments } from "../../lab/network/virtual-servers.ts";
 import type { RuleAction } from "../../lab/rules/action.ts";
 import { dropRule, programOf, type RuleView, ruleAt, specText } from "../../lab/rules/view.ts";
 import { policyRuleSpec } from "../fix/route-edits.ts";
+import type { Failure } from "./failure.ts";
 
 /** Each comment says what the key of that kind is. An empty key stands for all objects of the kind in the namespace. */
 export type ObjectKind =
@@ -105,13 +106,7 @@ export const isSameRule = (a: RuleView | undefined, b: RuleView | undefined): bo
   a !== undefined && a.ns === b?.ns && isSameObject(ruleObject(a), ruleObject(b));
 
 /** Returns the rule that dropped a packet. A NAT gateway has none. */
-export function dropObject({
-  packet,
-  machine,
-}: {
-  packet: { path: PacketPath };
-  machine: string;
-}): FaultObject {
+export function dropObject({ packet, machine }: Pick<Failure, "packet" | "machine">): FaultObject {
   const rule = dropRule(packet.path);
   return rule === undefined ? objectAt(machine, "gateway") : ruleObject(rule);
 }
