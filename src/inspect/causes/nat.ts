@@ -5,7 +5,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { elementsOf } from "../../engine/netfilter/nft/nft-set.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { listensAt } from "../../lab/listeners.ts";
 import { actsAsHost, hostWith } from "../../lab/network/named-hosts.ts";
@@ -54,16 +54,16 @@ import { ipvsConntrackFault, unforwardedRemoval } from "./conntrack.ts";
 import { doubleNatText, intendedHosts, portForward } from "./port-forward.ts";
 
 /** Returns the subnet of a client, or its address if the lab lacks it. */
-function siteOf(lab: Lab, client: string): string {
-  const owner = hostWith(lab, parseIp(client)!);
-  return owner === undefined ? client : subnetText(owner);
+function siteOf(lab: Lab, client: IpAddr): string {
+  const owner = hostWith(lab, client);
+  return owner === undefined ? formatIp(client) : subnetText(owner);
 }
 
 /** Returns the rule that makes a server's replies to a client return through the gateway. Null stands for every client. */
 function masquerade(
   { lab, connection }: Failure,
   gateway: string | NetNs,
-  client: string | null,
+  client: IpAddr | null,
   server: string,
   port?: number,
 ): Step[] {
@@ -94,7 +94,7 @@ function returnRoute({ lab }: Failure, { machine, netns, after }: Hop, server: A
 /** Returns the fault of a gateway whose translation a reply does not pass. */
 export function bypassed(failure: Failure, gateway: Hop, effect: string): Fault {
   const { connection } = failure;
-  const { src, dst, saddr, daddr, dport } = gateway.after;
+  const { dst, saddr, daddr, dport } = gateway.after;
   const server = hostWith(failure.lab, daddr);
   const ns = namespaceOf(failure.lab, gateway.machine, gateway.netns);
   const isInner = ns !== undefined && ns.name !== "host" && actsAsHost(failure.lab, ns);
@@ -104,8 +104,8 @@ export function bypassed(failure: Failure, gateway: Hop, effect: string): Fault 
   const isIpvs = hasDecision(gateway, "ipvs");
   const tracking = isIpvs ? sysctl(host, "net.ipv4.vs.conntrack", 1) : [];
   // The replies to all clients on the internet take the same route.
-  const client = isHairpin || isPrivate(saddr) ? src : null;
-  const neighbours = isHairpin && server !== undefined ? ` -s ${siteOf(failure.lab, src)}` : "";
+  const client = isHairpin || isPrivate(saddr) ? saddr : null;
+  const neighbours = isHairpin && server !== undefined ? ` -s ${siteOf(failure.lab, saddr)}` : "";
   const forIpvs = `-I POSTROUTING${neighbours} -m ipvs --vaddr ${gateway.before.dst} --vport ${gateway.before.dport} -j MASQUERADE`;
   const rule = isIpvs
     ? iptables(host, "nat", forIpvs, connection.address)
@@ -176,7 +176,7 @@ function unforwardedFault(failure: Failure, ns: NetNs): Fault | null {
     const destination = withPort(server, forward.minPort || undefined);
     const service = serviceMatch(protocolOf(wire), hasPorts(wire) ? wire.dport : 0);
     const traffic = { input: journey.fate.interface ?? "", destinations: [formatIp(wire.daddr)], ...service };
-    const snat = masquerade(failure, machine, formatIp(wire.saddr), server, forward.minPort || wire.dport);
+    const snat = masquerade(failure, machine, wire.saddr, server, forward.minPort || wire.dport);
     const message = `Hairpin NAT: ${machine} forwards ${target} only for packets from outside, and this one came in on ${journey.fate.interface}`;
     const translation = newNatRule(lab, machine, { traffic, action: "dnat", to: destination }, wire.daddr);
     const forget = unforwardedRemoval(ns, failure);

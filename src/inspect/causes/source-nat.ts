@@ -7,7 +7,7 @@ import { conntrackCount } from "../../engine/ctl/conntrack.ts";
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { formatIp, ipFamily, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { actsAsHost, actsAsRouter, hostWith } from "../../lab/network/named-hosts.ts";
 import { pathFrom } from "../../lab/network/paths.ts";
@@ -131,10 +131,10 @@ function hopFault(failure: Failure, hop: Hop, ns: NetNs): Fault | null {
 }
 
 /** Finds an SNAT rule whose address no machine has, such as a public address that has since changed. */
-function foreignSourceFault({ lab, request }: Failure, source: string): Fault | null {
+function foreignSourceFault({ lab, request }: Failure): Fault | null {
+  const { src: source, saddr: address } = request.hops.at(-1)!.before;
   const hop = request.hops.findLast(({ before, after }) => before.src !== source && after.src === source);
   const rule = ruleAt(hop, "SNAT");
-  const address = parseIp(source)!;
   if (hop === undefined || rule === undefined || ownerOf(lab, address) !== undefined) return null;
   const outside = underlayOf(lab, address).find(
     ({ machine, dev }) => machine === hop.machine && dev.name === hop.interfaces.at(-1),
@@ -189,5 +189,5 @@ export function sourceNatFault(failure: Failure): Fault | null {
     const found = hopFault(failure, hop, ns);
     if (found !== null) return found;
   }
-  return foreignSourceFault(failure, src);
+  return foreignSourceFault(failure);
 }

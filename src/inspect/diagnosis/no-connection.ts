@@ -4,7 +4,7 @@ import { packetText } from "../../analysis/trace/packet-text.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
 import { lastUnroutedIn } from "../../engine/socket/sock-route.ts";
-import { ipHeaderLen, ipTotLen } from "../../engine/wire/inet.ts";
+import { ipHeaderLen } from "../../engine/wire/inet.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { resolverOf } from "../../lab/live/live-lab.ts";
@@ -25,16 +25,8 @@ const ANCOUNT = 6;
 const DNS_HLEN = 12;
 
 /** The probe of `--to` is shorter than any query. */
-const isTooShort = ({
-  packets: [
-    {
-      summary,
-      path: { bytes },
-    },
-  ],
-}: Observed): boolean =>
-  summary.protocol === "udp" &&
-  ipTotLen(viewOf(bytes), 0) < ipHeaderLen(viewOf(bytes), 0) + UDP_HLEN + DNS_HLEN;
+const isTooShort = ({ packets: [{ summary, path }] }: Observed): boolean =>
+  summary.protocol === "udp" && summary.length < ipHeaderLen(viewOf(path.bytes), 0) + UDP_HLEN + DNS_HLEN;
 
 /** An embedded DNS server listens on a random port, to which a DNAT rule sends the queries. */
 export function isLookup(lab: Lab, observed: Observed): boolean {
