@@ -18,7 +18,7 @@ import { canSet, timeoutFor } from "../fix/provider-settings.ts";
 import { type Remedy, remedy, setGateway } from "../fix/remedy.ts";
 import type { CauseCode } from "../types.ts";
 import { keepalives } from "./lost-state.ts";
-import { doubleNatText, intendedHosts, memberRule, portForward } from "./port-forward.ts";
+import { doubleNatText, intendedHosts, memberRule, missingForwardFault } from "./port-forward.ts";
 import { refusalsIn } from "./table-limit.ts";
 import { startsTunnelOn } from "./tunnel-call.ts";
 
@@ -103,17 +103,11 @@ function unmappedFault(failure: Failure, gateway: NatGateway, canOpen = true): F
   // The ports of a firewall, or of a host's own public address, can be opened with any provider.
   const isFirewall = isIp6(wire.daddr) || oneToOne !== undefined || gateway.settings.mapping === "none";
   const openable = canOpen && (isFirewall || canSet(gateway, "open")) ? hosts : [];
-  const remedies = openable.map((host) => portForward(failure, outside, host));
   const doubleNat = inside === undefined ? doubleNatText(failure, hosts) : undefined;
   const message =
     doubleNat ??
     `The gateway ${machine} does not let in ${portText(wire)} for ${formatIp(wire.daddr)}: ${packet.path.end!.reason}`;
-  return fault(
-    "nat-no-mapping",
-    objectAt(machine, "forward", `${portText(wire)} ${wire.daddr}`),
-    message,
-    remedies,
-  );
+  return missingForwardFault(failure, outside, openable, message);
 }
 
 /** Returns the gateway that gave a connection a new mapping, and so a new port, after its first one expired. */

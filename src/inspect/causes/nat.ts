@@ -51,7 +51,7 @@ import { rerouting } from "../fix/route-edits.ts";
 import { deletion, insertion, natReplacement } from "../fix/rule-edits.ts";
 import { serviceMatch } from "../fix/traffic.ts";
 import { ipvsConntrackFault, unforwardedRemoval } from "./conntrack.ts";
-import { doubleNatText, intendedHosts, portForward } from "./port-forward.ts";
+import { doubleNatText, intendedHosts, missingForwardFault } from "./port-forward.ts";
 
 /** Returns the subnet of a client, or its address if the lab lacks it. */
 function siteOf(lab: Lab, client: IpAddr): string {
@@ -193,20 +193,14 @@ function unforwardedFault(failure: Failure, ns: NetNs): Fault | null {
   // A DNAT rule may be meant for the request, which the experiments find out.
   if (!isNat && (!isEdge || forwards.length > 0)) return null;
   const hosts = intendedHosts(failure, outside).filter(({ addr }) => isNat || isPrivate(addr));
-  const object = objectAt(machine, "forward", `${portText(wire)} ${wire.daddr}`);
-  const remedies = hosts.map((host) => portForward(failure, outside, host));
-  if (isNat)
-    return fault(
-      "nat-no-mapping",
-      object,
-      doubleNatText(failure, hosts) ??
-        `The NAT gateway ${machine} has no mapping and no port forward for ${target}`,
-      remedies,
-    );
+  if (isNat) {
+    const unmapped = `The NAT gateway ${machine} has no mapping and no port forward for ${target}`;
+    return missingForwardFault(failure, outside, hosts, doubleNatText(failure, hosts) ?? unmapped);
+  }
   if (hosts.length === 0) return null;
   const message = `No rule of the router ${machine} forwards ${target}, although ${hosts[0].machine} behind it listens on that port`;
   return {
-    ...fault("nat-no-mapping", object, message, remedies),
+    ...missingForwardFault(failure, outside, hosts, message),
     doubt: `${machine} may be meant to run a server or proxy itself`,
   };
 }

@@ -31,9 +31,10 @@ export function noListenerFault(failure: Failure): Fault | null {
   const allOf = (one: IpFamily) =>
     ns ? [...listenersOf(lab, ns, one), ...realListenersOf(lab, ns, one)] : [];
   const real = ns === undefined ? [] : realListenersOf(lab, ns, family);
+  const object = objectAt(journey.fate, "socket", portText(wire));
   if (real.some((listener) => accepts(listener, failure) && listener.port === wire.dport)) {
     const message = `The request reaches ${portText(wire)} of ${placeText(journey.fate)}, where the real node has a server. A dump holds no programs: start one with the key \`listen\` of a lab file`;
-    return fault("no-listener", objectAt(journey.fate, "socket", portText(wire)), message);
+    return fault("no-listener", object, message);
   }
   const others = [...new Set(allOf(family).map(listenerText))].join(", ");
   const hasPort = ({ protocol, port }: Listener) => protocol === protocolOf(wire) && port === wire.dport;
@@ -54,8 +55,5 @@ export function noListenerFault(failure: Failure): Fault | null {
     journey.hops.length > 1 &&
     !changesDestination(journey.hops.at(-1)!);
   const message = `Nothing listens on ${portText(wire)} of ${placeText(journey.fate)}${isIp6(wire.daddr) ? " over IPv6" : ""}${isUnforwarded ? ", and no rule of that router forwards it" : ""}${detail}${origin || ""}`;
-  return {
-    ...fault("no-listener", objectAt(journey.fate, "socket", portText(wire)), message),
-    lacksServer: true,
-  };
+  return { ...fault("no-listener", object, message), lacksServer: true };
 }

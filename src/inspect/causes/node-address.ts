@@ -121,14 +121,11 @@ export function wrongSourceFault(context: Failure, receiver: string = context.ma
   const effect = `so ${peer.name} drops its VXLAN packets`;
   const holder = ownerOf(lab, node.dataPath);
   const gateway = hops.find(({ machine }) => machine !== node.name && machine === holder?.machine);
+  const natFault = (hop: Hop, message: string): Fault =>
+    fault("node-address", objectAt(hop.machine, "source-nat"), message, sourceRemedies(lab, hop, node, peer));
   if (translation === undefined && gateway !== undefined) {
     const message = `${node.name} advertises ${expected}, but ${gateway.machine} does not translate its source address ${actual}, ${effect}`;
-    return fault(
-      "node-address",
-      objectAt(gateway.machine, "source-nat"),
-      message,
-      sourceRemedies(lab, gateway, node, peer),
-    );
+    return natFault(gateway, message);
   }
   if (translation === undefined) {
     const dst = routeTo(node.machine.hostNs, peer.dataPath)?.dst;
@@ -150,14 +147,12 @@ export function wrongSourceFault(context: Failure, receiver: string = context.ma
   // Inside its VPN, a private address is the right one to advertise.
   const unencrypted = translatedFault(context);
   if (unencrypted !== null) return unencrypted;
-  const translator = translation.machine;
-  const remedies = sourceRemedies(lab, translation, node, peer);
-  const message = `${node.name} advertises ${expected}, but ${translator} translates its source address to ${actual}, ${effect}`;
+  const message = `${node.name} advertises ${expected}, but ${translation.machine} translates its source address to ${actual}, ${effect}`;
   // A private address is the wrong one to advertise across a public network. Elsewhere, the NAT is what is wrong.
   const isWrongAddress = isPrivate(node.dataPath) && !isPrivate(source);
   return isWrongAddress
     ? fault("node-address", objectAt(node.name, "node-address"), message)
-    : fault("node-address", objectAt(translator, "source-nat"), message, remedies);
+    : natFault(translation, message);
 }
 
 /** Finds that a firewall admits the advertised address of a node, whose packets NAT has given another one by mistake. */

@@ -38,7 +38,7 @@ import { ruleAt, rulesOf } from "../../lab/rules/view.ts";
 import { distinct } from "../../util/group-by.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { outerHops } from "../failure/nat-rules.ts";
-import { translatorAt } from "../failure/object.ts";
+import { objectAt, translatorAt } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
 import { type Remedy, remedy, setGateway } from "../fix/remedy.ts";
 import { natReplacement } from "../fix/rule-edits.ts";
@@ -107,7 +107,7 @@ export function memberRule(failure: Failure, host: Attachment): Remedy {
 }
 
 /** Returns the remedy that forwards the packet's port from a gateway's public address to a host. */
-export function portForward(failure: Failure, outside: Attachment, host: Attachment): Remedy {
+function portForward(failure: Failure, outside: Attachment, host: Attachment): Remedy {
   const { lab, wire } = failure;
   const senders = sendersOf(failure, host);
   // For IPv6, every preset is a firewall that only its settings open.
@@ -130,6 +130,19 @@ export function portForward(failure: Failure, outside: Attachment, host: Attachm
     newNatRule(lab, outside.machine, { traffic, action: "dnat", to: formatIp(host.addr) }, host.addr),
     unforwardedRemoval(outside.dev.ns, failure),
   );
+}
+
+/** Blames the forward that a gateway lacks for the packet's port. Each of the `hosts` gets a remedy. */
+export function missingForwardFault(
+  failure: Failure,
+  outside: Attachment,
+  hosts: readonly Attachment[],
+  message: string,
+): Fault {
+  const { machine, wire } = failure;
+  const object = objectAt(machine, "forward", `${portText(wire)} ${wire.daddr}`);
+  const remedies = hosts.map((host) => portForward(failure, outside, host));
+  return fault("nat-no-mapping", object, message, remedies);
 }
 
 /** Returns the hosts behind a gateway that a packet for its public address can be meant for. */
