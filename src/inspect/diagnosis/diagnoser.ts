@@ -313,8 +313,9 @@ export class Diagnoser implements DiagnosisContext {
     );
     const { hostNs } = this.lab.machine(machine);
     if (sent === undefined) return routeTo(hostNs, address) ? null : unroutedFault(this, hostNs, address);
+    const request = journeyOf(sent.packets[0].path, this.live);
     // A tunnel's own messages, such as a handshake and its response, are separate connections.
-    const seen = journeyOf(sent.packets[0].path, this.live).hops.at(-1)!.after;
+    const seen = request.hops.at(-1)!.after;
     const [from, to] = [withPort(seen.dst, seen.dport), withPort(seen.src, seen.sport)];
     const response = this.observed.findLast(
       ({ connection: { source, target }, keyPacket }) => keyPacket >= 0 && source === from && target === to,
@@ -326,18 +327,13 @@ export class Diagnoser implements DiagnosisContext {
     this.isInUnderlay = true;
     // The response is a reply to the sender's packet, and goes to a port that the sender chose at random.
     const asReply: Detector = (failure) =>
-      firewallFault({
-        ...failure,
-        request: journeyOf(sent.packets[0].path, this.live),
-        packet: { ...failure.packet, isReply: true },
-      });
+      firewallFault({ ...failure, request, packet: { ...failure.packet, isReply: true } });
     const found = this.faultOf(revised, revised === own ? undefined : asReply);
     this.isInUnderlay = false;
     if (found.code === "unknown") return null;
     if (revised === own) return found;
     const [answer, ...others] = found.trails!;
-    const exchange = { ...answer, request: this.trailOf(sent).request, reply: answer.request };
-    return { ...found, trails: [exchange, ...others] };
+    return { ...found, trails: [{ ...answer, request, reply: answer.request }, ...others] };
   }
 
   private failureOf({ connection, packets, outcome, keyPacket }: Observed): Failure {
