@@ -91,8 +91,6 @@ export const stage =
   (failure) =>
     firstResult(failure.diagnoses, ({ detectors }) => firstFault(detectors[name] ?? [], failure));
 
-export const clusterFault: Detector = stage("cluster");
-
 /** Returns the cause that the engine has recorded for a drop. Only the detectors named here may refine it. */
 function recordedFault(failure: Failure): Fault | null {
   const { lab, reason, packet, request, wire } = failure;
@@ -120,7 +118,7 @@ function choiceFault(failure: Failure): Fault | null {
 /** Root causes come before the drops that they lead to: a dropped fragment is an MTU fault, not a firewall fault. */
 export const DETECTORS: readonly Detector[] = [
   recordedFault,
-  clusterFault,
+  stage("cluster"),
   mtuFault,
   ip4Only(overlappingSitesFault),
   ip4Only(arpFluxFault),

@@ -2,6 +2,7 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
+import { firstResult } from "../../util/first-result.ts";
 import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { staleEntryFault } from "../causes/conntrack.ts";
@@ -10,9 +11,9 @@ import { proxyProtocolFault } from "../causes/proxy-protocol.ts";
 import { unroutedRequestFault } from "../causes/proxy-refusal.ts";
 import { congestionFault } from "../causes/switch.ts";
 import { tlsFault } from "../causes/tls.ts";
-import { type Fault, type FinishedCommand, isKnown } from "../failure/failure.ts";
+import { type Detector, type Fault, type FinishedCommand, isKnown } from "../failure/failure.ts";
 import { isBroken } from "../failure/outcome.ts";
-import { asFailed, clusterFault, type Diagnoser, type Observed, stage } from "./diagnoser.ts";
+import { asFailed, type Diagnoser, type Observed, stage } from "./diagnoser.ts";
 import { localPortFault, nameFault, unsentFault } from "./no-connection.ts";
 import { backendFailureOf, withUpstreams } from "./ownership.ts";
 import { proxyBackendFault } from "./proxy-backend.ts";
@@ -65,6 +66,8 @@ const isFailed = ({ outcome, packets, keyPacket }: Observed) =>
     packets.some((one) => isFragmentationNeeded(one) && one.path.arrived)
   );
 
+const isConclusive = (one: Observed): boolean => isFailed(one) && one.outcome !== "lossy";
+
 /** Reports whether the last data of a TCP connection came from its client. */
 const awaitsResponse = ({ packets }: Observed): boolean =>
   packets.findLast(({ summary }) => summary.tcp?.dataBytes)?.isReply === false;
@@ -75,8 +78,6 @@ function failedConnections(
   requests: readonly Observed[],
   client: Caller,
 ): Observed[] {
-  const isConclusive = (one: Observed) => isFailed(one) && one.outcome !== "lossy";
-  const revised = own.map(asFailed);
   if (!client.hasFailed) {
     const failedOf = (all: readonly Observed[]): Observed[] =>
       all
@@ -94,7 +95,7 @@ function failedConnections(
     own.filter(isConclusive),
     own.filter(isFailed),
     requests.filter(isConclusive),
-    revised.filter(isFailed),
+    own.map(asFailed).filter(isFailed),
   ];
   return ranks.find((rank) => rank.length > 0) ?? [];
 }
@@ -111,7 +112,7 @@ function upstreamFault(
   return requests
     .filter(({ connection }) => proxies.includes(placeText(connection.at)))
     .map(asFailed)
-    .filter((one) => isFailed(one) && one.outcome !== "lossy")
+    .filter(isConclusive)
     .slice(0, MAX_CONNECTIONS)
     .map((one) => diagnoser.faultOf(one))
     .find(isKnown);
@@ -122,31 +123,22 @@ function deliveredFault(diagnoser: Diagnoser, requests: readonly Observed[], cli
   const { machine, hasFailed } = client;
   const isOwn = ({ connection }: Observed) => connection.at.machine === machine;
   if (!requests.some(isOwn)) return null;
-  for (const one of requests.slice(0, MAX_CONNECTIONS)) {
-    const missed =
-      one.connection.protocol === "udp" && hasWaited(one, client)
-        ? diagnoser.faultOfDelivered(
-            one,
-            (failure) => unsentReplyFault(failure) ?? lateReplyFault(failure, client),
-          )
-        : null;
-    if (missed !== null) return missed;
-    const isUnanswered = one.outcome === "one-way" && isOwn(one);
-    if (!isUnanswered && !hasFailed) continue;
-    const found =
-      (isUnanswered ? diagnoser.faultOfDelivered(one, clusterFault) : null) ??
-      diagnoser.faultOfDelivered(one, isUnanswered ? staleEntryFault : proxyProtocolFault);
-    if (found !== null) return found;
-  }
+  const ask = (one: Observed, ...detectors: Detector[]): Fault | null =>
+    firstResult(detectors, (detect) => diagnoser.faultOfDelivered(one, detect));
+  const missedReplyFault: Detector = (failure) =>
+    unsentReplyFault(failure) ?? lateReplyFault(failure, client);
+  const examined = requests.slice(0, MAX_CONNECTIONS);
+  const found = firstResult(examined, (one) => {
+    const missed = one.connection.protocol === "udp" && hasWaited(one, client) && ask(one, missedReplyFault);
+    if (missed) return missed;
+    if (one.outcome === "one-way" && isOwn(one)) return ask(one, stage("cluster"), staleEntryFault);
+    return hasFailed ? ask(one, proxyProtocolFault) : null;
+  });
+  if (found !== null || !hasFailed) return found;
   // An unexpected PROXY header on a later connection also breaks a handshake, so TLS comes last.
-  for (const one of hasFailed ? requests.slice(0, MAX_CONNECTIONS) : []) {
-    const found =
-      diagnoser.faultOfDelivered(one, tlsFault) ??
-      (isOwn(one) ? diagnoser.faultOfDelivered(one, stage("delivered")) : null) ??
-      diagnoser.faultOfDelivered(one, unroutedRequestFault);
-    if (found !== null) return found;
-  }
-  return null;
+  return firstResult(examined, (one) =>
+    ask(one, tlsFault, ...(isOwn(one) ? [stage("delivered")] : []), unroutedRequestFault),
+  );
 }
 
 /** Finds a long queue on the path of a request that lost no packet. */

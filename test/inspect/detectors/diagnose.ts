@@ -29,7 +29,7 @@ const NAMES = [
 ];
 
 /** A stage only asks the detectors of the orchestrators. */
-const isStage = (name: string): boolean => name === "stage(" || name === "clusterFault";
+const isStage = (name: string): boolean => name === "stage(";
 
 /** A detector can belong to several stages. */
 export const DETECTOR_NAMES = [...new Set(NAMES.filter((name) => !isStage(name)))];
