@@ -129,16 +129,10 @@ function symptomWithoutDrop({ connection, outcome, packet: { path, isReply }, jo
       headline: "The capture has no reply",
       reason: "It omits interfaces, or stopped too early to show the cause",
     };
-  if (outcome === "aborted")
-    return {
-      headline: `The request arrived at ${place}, but the server closed the connection`,
-      reason: "No data was sent back",
-    };
-  if (outcome === "reset")
-    return {
-      headline: `The request arrived at ${place}, but the connection was reset`,
-      reason: "No data was sent back",
-    };
+  if (outcome === "aborted" || outcome === "reset") {
+    const ending = outcome === "reset" ? "the connection was reset" : "the server closed the connection";
+    return { headline: `The request arrived at ${place}, but ${ending}`, reason: "No data was sent back" };
+  }
   if (path.trace.origin.isTimeout)
     return { headline: "The connection timed out", reason: "Its keepalive probes got no reply" };
   // A packet can also wait in a WireGuard device, for a handshake that never completes.
