@@ -1,34 +1,31 @@
 /** The results of a diagnosis, as plain JSON. The report's page and the library share these types. */
 
 /** The kinds of cause. docs/reference/results.md describes each. */
-export const CAUSE_CODES = [
-  "firewall",
-  "no-route",
-  "forwarding-off",
-  "no-neighbour",
-  "rp-filter",
-  "mtu",
-  "hairpin",
-  "bridge-netfilter",
-  "kernel-module",
-  "no-listener",
-  "no-backend",
-  "nat-no-mapping",
-  "nat-expired",
-  "ports-exhausted",
-  "conntrack-full",
-  "link-down",
-  "loss",
-  "bad-checksum",
-  "node-address",
-  "subnet-overlap",
-  "overlay-state",
-  "dns",
-  "tls",
-  "unknown",
-] as const;
-
-export type CauseCode = (typeof CAUSE_CODES)[number];
+export type CauseCode =
+  | "firewall"
+  | "no-route"
+  | "forwarding-off"
+  | "no-neighbour"
+  | "rp-filter"
+  | "mtu"
+  | "hairpin"
+  | "bridge-netfilter"
+  | "kernel-module"
+  | "no-listener"
+  | "no-backend"
+  | "nat-no-mapping"
+  | "nat-expired"
+  | "ports-exhausted"
+  | "conntrack-full"
+  | "link-down"
+  | "loss"
+  | "bad-checksum"
+  | "node-address"
+  | "subnet-overlap"
+  | "overlay-state"
+  | "dns"
+  | "tls"
+  | "unknown";
 
 /** A mistake in one of the user's own objects. Both forms are listings of the object's tool. */
 export interface Correction {

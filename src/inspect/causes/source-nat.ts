@@ -51,7 +51,7 @@ function lacksWayBack({ packet, reason, ns, wire }: Failure): boolean {
 /** A UDP flow keeps its conntrack entry, and so would not meet a new rule. */
 export const entryRemoval = (ns: NetNs, hop: Hop, protocol: string): Step[] =>
   protocol === "udp" && conntrackCount(ns) > 0
-    ? step("entry", ns, "conntrack", deleteEntryCommand(hop, protocol))
+    ? step("entry", ns, "conntrack", deleteEntryCommand(hop.before))
     : [];
 
 export const masquerading = (lab: Lab, ns: NetNs, subnet: string, output: string, like: number): Step[] =>
@@ -168,7 +168,7 @@ function privateEndpointFault(failure: Failure): Fault | null {
   if (isNatGateway(lab, machine, wire.daddr) || routingFault(failure)?.remedies.length) return null;
   const subnet = subnetText(caller);
   const rule = masquerading(lab, dev.ns, subnet, dev.name, wire.daddr);
-  const forget = `conntrack -D -p udp --orig-src ${formatIp(wire.daddr)} --orig-port-dst ${wire.sport}`;
+  const forget = deleteEntryCommand({ src: formatIp(wire.daddr), dport: wire.sport });
   const message = `${machine} does not masquerade the packets of ${subnet}, so WireGuard on ${callee.machine} replies to ${formatIp(wire.daddr)}, which it cannot reach`;
   return fault("nat-no-mapping", objectAt(machine, "source-nat", subnet), message, [
     remedy(

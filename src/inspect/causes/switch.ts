@@ -20,11 +20,10 @@ export function congestionFault({ lab, packets }: Failure): Fault | null {
   const [worst] = [...lab.segments.values()]
     .flatMap(({ ports }) => ports)
     .filter(({ dev }) => machines.includes(dev.ns.kernel.name))
-    .map(({ dev, backlogNs }) => ({ dev, waitNs: backlogNs }))
-    .sort((a, b) => b.waitNs - a.waitNs);
-  if (worst === undefined || worst.waitNs < LONG_QUEUE_NS) return null;
+    .sort((a, b) => b.backlogNs - a.backlogNs);
+  if (worst === undefined || worst.backlogNs < LONG_QUEUE_NS) return null;
   const { name } = worst.dev.ns.kernel;
-  const wait = `frames wait ${Math.round(worst.waitNs / MS)} ms in its queue`;
+  const wait = `frames wait ${Math.round(worst.backlogNs / MS)} ms in its queue`;
   const message = `The link at ${worst.dev.name} of ${name} is congested: ${wait}`;
   return fault("loss", objectAt(name, "interface", worst.dev.name), message);
 }

@@ -29,8 +29,6 @@ export function dnatTargets(ns: NetNs, hop: Hop, protocol: string): string[] {
 export const usesOldEntry = (hop: Hop): boolean =>
   !hasDecision(hop, "conntrack") && ruleAt(hop, "NOTRACK") === undefined;
 
-/** Returns the command that deletes the conntrack entry of the packet that entered `hop`. */
-export const deleteEntryCommand = (
-  { before: { src, dport } }: { readonly before: Partial<Headers> },
-  protocol: string,
-): string => `conntrack -D -p ${protocol} --orig-src ${src} --orig-port-dst ${dport}`;
+/** Returns the command that deletes the conntrack entry of a datagram. */
+export const deleteEntryCommand = ({ src, dport }: Partial<Headers>): string =>
+  `conntrack -D -p udp --orig-src ${src} --orig-port-dst ${dport}`;

@@ -135,7 +135,7 @@ function entryFaultAt(lab: Lab, ns: NetNs, hop: Hop): Fault | null {
     : [
         "conntrack entry",
         objectAt(ns, "conntrack", dport),
-        step("entry", ns, "conntrack", deleteEntryCommand(hop, "udp")),
+        step("entry", ns, "conntrack", deleteEntryCommand(hop.before)),
       ];
   const message = `A stale ${entry} ${flow} ${differenceText(old, fresh)}. Each datagram refreshes it`;
   return fault("nat-no-mapping", object, message, [remedy(steps)]);
