@@ -61,7 +61,7 @@ import { visitedRules } from "../../lab/rules/visits.ts";
 import { inventedNic } from "../../lab/uplink.ts";
 import { placeText } from "../../util/place-text.ts";
 import { exhaustedAccept } from "../failure/exceeded-limit.ts";
-import { type Failure, type Fault, fault } from "../failure/failure.ts";
+import { type Failure, type Fault, fault, isNode } from "../failure/failure.ts";
 import { dnatTargets, hasDecision } from "../failure/nat-rules.ts";
 import { dropObject, isIn } from "../failure/object.ts";
 import { isFirewallds } from "../fix/firewalld.ts";
@@ -144,7 +144,7 @@ export function addressesToAccept(failure: Failure): Record<"sources" | "destina
   const isBehind = nodes.some(({ machine }) =>
     addressesIn(machine.hostNs).some(({ addr }) => addr === hidden),
   );
-  const isRouter = nodes.every(({ name }) => name !== machine);
+  const isRouter = !isNode(nodes, machine);
   if (isBetweenNodes && isRouter && isBehind && peers.includes(known) && !peers.includes(hidden)) {
     const all = [...peers, hidden].map((one) => formatIp(one));
     return { sources: all, destinations: all };
@@ -192,11 +192,7 @@ function policyRemedies({ lab, nodes, machine, wire, rule }: Failure): Remedy[] 
   // An orchestrator's rules in a container are about one of its addresses.
   const isUsers = (other: RuleView): boolean =>
     other.chain === rule.chain && !own.includes(onlyValue(other, "dst") ?? onlyValue(other, "src") ?? 0);
-  if (
-    !nodes.some(({ name }) => name === machine) ||
-    rulesOf(rule.ns, rule.stage, ipFamily(wire.daddr)).some(isUsers)
-  )
-    return [];
+  if (!isNode(nodes, machine) || rulesOf(rule.ns, rule.stage, ipFamily(wire.daddr)).some(isUsers)) return [];
   return [restoration(newPolicy(rule, "ACCEPT"))];
 }
 
@@ -207,8 +203,7 @@ function calledPortOf(failure: Failure): number | undefined {
   const isPublished = failure.lab.orchestrators.conventions.some(
     ({ publishing }) => publishing?.natChain === chain,
   );
-  const isNode = failure.nodes.some(({ name }) => name === failure.machine);
-  const isNeeded = isNode
+  const isNeeded = isNode(failure.nodes, failure.machine)
     ? hop.before.dport !== hop.after.dport && isForService(failure)
     : !failure.packet.isReply;
   return isPublished && isNeeded ? hop.before.dport : undefined;

@@ -8,7 +8,7 @@ import type { MapService } from "../../lab/inventory.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { distinct } from "../../util/group-by.ts";
-import { type Failure, type Fault, fault, perDiagnosis } from "../failure/failure.ts";
+import { type Failure, type Fault, fault, isNode, perDiagnosis } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import type { ModuleNeed, OrchestratorDiagnosis } from "../failure/orchestrator.ts";
 import { type Remedy, run } from "../fix/remedy.ts";
@@ -86,7 +86,7 @@ export function unfitNodes(lab: Lab, diagnoses: readonly OrchestratorDiagnosis[]
 export function calledServices({ lab, nodes, connection, request }: Failure): MapService[] {
   const vip = formatIp(connection.address);
   const ports = request.hops
-    .filter(({ machine, netns }) => netns === "host" && nodes.some(({ name }) => name === machine))
+    .filter(({ machine, netns }) => netns === "host" && isNode(nodes, machine))
     .map(({ before }) => before.dport);
   const isCalled = (text: string): boolean =>
     ports.includes(Number.parseInt(text, 10)) && text.endsWith(connection.protocol);

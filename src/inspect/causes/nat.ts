@@ -40,7 +40,7 @@ import {
   specText,
 } from "../../lab/rules/view.ts";
 import { placeText } from "../../util/place-text.ts";
-import { type Failure, type Fault, fault } from "../failure/failure.ts";
+import { advertises, type Failure, type Fault, fault, isClusterPort } from "../failure/failure.ts";
 import { dnatTargets, hasDecision } from "../failure/nat-rules.ts";
 import { objectAt, ruleObject } from "../failure/object.ts";
 import { hasUnexpectedSource } from "../failure/outcome.ts";
@@ -214,11 +214,7 @@ export function catchAllFault({ lab, nodes, packets, request, connection }: Fail
   if (server === undefined || hop === undefined || rule === undefined || hop.machine === server.machine)
     return null;
   // The sockets of a dumped node do not run.
-  const isOfCluster = nodes.some(
-    (node) =>
-      [node.address, node.dataPath].includes(address) &&
-      (dport === node.dataPort || lab.orchestrators.isControlPort(dport)),
-  );
+  const isOfCluster = nodes.some((node) => advertises(node, address) && isClusterPort(lab, node, dport));
   const isPlain = rule.nat !== null && rule.hook === NF_INET_PRE_ROUTING;
   const isMeant = isOfCluster ? hop !== request.hops[0] : isPlain && listensAt(lab, server, protocol, dport);
   const isOpen = (one: RuleView): boolean => !tests(one, "src", "dst", "in", "dst-type");
@@ -271,10 +267,9 @@ export function morePorts(failure: Failure): Remedy[] {
 
 /** Reports whether a gateway's filter dropped a packet for a node that advertises the gateway's address. Admitting it would not help. */
 function isMeantForNode({ lab, nodes, machine, reason, wire, rule }: Failure): boolean {
-  const node = nodes.find(({ address, dataPath }) => address === wire.daddr || dataPath === wire.daddr);
+  const node = nodes.find((one) => advertises(one, wire.daddr));
   if (node === undefined || node.name === machine || reason !== "NETFILTER_DROP") return false;
-  const isOfCluster =
-    lab.orchestrators.isControlPort(wire.dport) || [node.dataPort, node.wireguardPort].includes(wire.dport);
+  const isOfCluster = isClusterPort(lab, node, wire.dport) || wire.dport === node.wireguardPort;
   return isOfCluster && rule?.stage === "filter";
 }
 

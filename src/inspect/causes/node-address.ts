@@ -23,7 +23,14 @@ import {
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { lists } from "../../lab/rules/conditions.ts";
 import { rulesOf } from "../../lab/rules/view.ts";
-import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure/failure.ts";
+import {
+  advertises,
+  type DiagnosisContext,
+  type Failure,
+  type Fault,
+  fault,
+  isNode,
+} from "../failure/failure.ts";
 import { hasDecision, outerHops } from "../failure/nat-rules.ts";
 import { objectAt } from "../failure/object.ts";
 import { type NatRule, newNatRule } from "../fix/new-nat-rule.ts";
@@ -64,9 +71,7 @@ export function advertisedAddressFault(
   address: number,
 ): Fault | null {
   const { lab, nodes } = context;
-  const node = nodes.find(
-    (one) => one.name !== peer && (one.address === address || one.dataPath === address),
-  );
+  const node = nodes.find((one) => one.name !== peer && advertises(one, address));
   if (node === undefined || hasSilentGateway(lab, peer, address) || isJoinedByVpn(lab, peer, address))
     return null;
   const owner = ownerOf(lab, address);
@@ -165,7 +170,7 @@ function unlistedSourceFault(failure: Failure): Fault | null {
   const isListed = rulesOf(drop.ns, drop.stage, ipFamily(wire.saddr)).some(
     (rule) => rule.action === "ACCEPT" && lists(rule, { src: sender.dataPath }),
   );
-  const receiver = nodes.find(({ address, dataPath }) => [address, dataPath].includes(connection.address));
+  const receiver = nodes.find((one) => advertises(one, connection.address));
   const found = isListed ? wrongSourceFault(failure, receiver?.name ?? machine) : null;
   return found?.remedies.length ? found : null;
 }
@@ -185,11 +190,10 @@ export function nodeAddressFault(failure: Failure): Fault | null {
     wire.isTunnel ||
     lab.orchestrators.isControlPort(connection.dport) ||
     connection.dport === (nodes[0]?.wireguardPort ?? nodes[0]?.dataPort);
-  const isNode = (name: string) => nodes.some((node) => node.name === name);
   const unlisted = isBetweenNodes || wire.proto === IPPROTO_ESP ? unlistedSourceFault(failure) : null;
   if (unlisted !== null) return unlisted;
-  const isStopped = UNREACHABLE.test(reason) || (reason === "NETFILTER_DROP" && !isNode(machine));
-  const sender = journey.hops.findLast((hop) => isNode(hop.machine));
+  const isStopped = UNREACHABLE.test(reason) || (reason === "NETFILTER_DROP" && !isNode(nodes, machine));
+  const sender = journey.hops.findLast((hop) => isNode(nodes, hop.machine));
   return isBetweenNodes && isStopped && sender !== undefined
     ? advertisedAddressFault(failure, sender.machine, wire.daddr)
     : null;

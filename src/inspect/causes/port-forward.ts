@@ -36,7 +36,7 @@ import { hasPorts, portText, protocolOf } from "../../lab/network/wire-packet.ts
 import { lists, mayMatch, tests } from "../../lab/rules/conditions.ts";
 import { ruleAt, rulesOf } from "../../lab/rules/view.ts";
 import { distinct } from "../../util/group-by.ts";
-import { type Failure, type Fault, fault } from "../failure/failure.ts";
+import { advertises, type Failure, type Fault, fault, isClusterPort, isNode } from "../failure/failure.ts";
 import { outerHops } from "../failure/nat-rules.ts";
 import { objectAt, translatorAt } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
@@ -152,7 +152,7 @@ export function intendedHosts(failure: Failure, outside: Attachment): Attachment
     const [first] = pathFrom(lab, outside.machine, host);
     return first !== undefined && first.from.dev !== outside.dev;
   });
-  const node = nodes.find(({ address, dataPath }) => address === wire.daddr || dataPath === wire.daddr);
+  const node = nodes.find((one) => advertises(one, wire.daddr));
   const advertisers = behind.filter(({ machine }) => machine === node?.name);
   if (advertisers.length > 0) return advertisers;
   // Behind a second NAT, the outer gateway reaches only that NAT's own address, unless it has a route.
@@ -231,15 +231,14 @@ export function retargetForward({ lab, journey, wire }: Failure, address: number
 export function strayForwardFault(failure: Failure): Fault | null {
   const { lab, nodes, reason, wire, packet, journey, machine } = failure;
   const { before, after } = journey.hops.at(-1)!;
-  const node = nodes.find(({ address, dataPath }) => [address, dataPath].includes(before.daddr));
+  const node = nodes.find((one) => advertises(one, before.daddr));
   const isLost = reason === "NETFILTER_DROP" || reason.startsWith("NEIGH_");
   if (!isLost || wire.isTunnel || packet.isReply || before.dst === after.dst) return null;
-  if (node === undefined || nodes.some(({ name }) => name === machine)) return null;
-  const isOfCluster = before.dport === node.dataPort || lab.orchestrators.isControlPort(before.dport ?? 0);
+  if (node === undefined || isNode(nodes, machine)) return null;
+  const isOfCluster = isClusterPort(lab, node, before.dport ?? 0);
   const target = after.daddr;
   const own = addressesIn(node.machine.hostNs).find((one) => contains(one, target));
-  if (!isOfCluster || own === undefined || nodes.some(({ name }) => name === ownerOf(lab, target)?.machine))
-    return null;
+  if (!isOfCluster || own === undefined || isNode(nodes, ownerOf(lab, target)?.machine)) return null;
   const message = `${machine} forwards ${portText(wire)} to ${after.dst}, but ${node.name} has the address ${formatIp(own.addr)}`;
   const remedies = retargetForward(failure, own.addr, before.dport!);
   return {
@@ -253,13 +252,12 @@ export function wrongPortFault(failure: Failure): Fault | null {
   const { lab, nodes, journey, wire, machine, packet } = failure;
   const node = nodes.find(({ name }) => name === machine);
   const hop = journey.hops
-    .filter((one) => nodes.every(({ name }) => name !== one.machine))
+    .filter((one) => !isNode(nodes, one.machine))
     .map((one) => ({ ...one, ...transitOf(one) }))
     .findLast(({ before, after }) => before.dport !== after.dport);
   const dport = hop?.before.dport ?? 0;
   if (node === undefined || hop === undefined || (packet.isReply && !wire.isTunnel)) return null;
-  if (dport === wire.dport || (dport !== node.dataPort && !lab.orchestrators.isControlPort(dport)))
-    return null;
+  if (dport === wire.dport || !isClusterPort(lab, node, dport)) return null;
   const message = `${hop.machine} forwards ${portText({ ...wire, dport })} to port ${wire.dport} of ${machine}, which expects the same port`;
   return fault(
     "nat-no-mapping",

@@ -5,7 +5,7 @@ import { protocolOf } from "../../lab/network/wire-packet.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { matchedRules } from "../../lab/rules/view.ts";
 import { firstResult } from "../../util/first-result.ts";
-import { type Failure, type Fault, fault } from "../failure/failure.ts";
+import { type Failure, type Fault, fault, isNode } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 
 /** Names the service that publishes a port, if the nodes need that port. */
@@ -42,14 +42,13 @@ export function publishedClusterPortFault({
   packets,
   packet,
 }: Failure): Fault | null {
-  const isNode = (machine: string): boolean => nodes.some(({ name }) => name === machine);
-  const isDirect = connection.at.netns === "host" && isNode(connection.at.machine);
+  const isDirect = connection.at.netns === "host" && isNode(nodes, connection.at.machine);
   const calls = [
     ...(isDirect ? [{ port: connection.dport, protocol: connection.protocol, path: packets[0].path }] : []),
     ...(wire.isTunnel ? [{ port: wire.dport, protocol: protocolOf(wire), path: packet.path }] : []),
   ];
   const translated = calls.filter(({ path }) =>
-    matchedRules(path).some(({ action, ns }) => action === "DNAT" && isNode(ns.kernel.name)),
+    matchedRules(path).some(({ action, ns }) => action === "DNAT" && isNode(nodes, ns.kernel.name)),
   );
   return firstResult(translated, (one) => takenPortFault(lab, nodes, one));
 }
