@@ -22,7 +22,7 @@ import type { Orchestrator } from "../../lab/orchestrator.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { lossText } from "../../search/exchange/loss.ts";
 import { distinct } from "../../util/group-by.ts";
-import { combine, type Evidence, merged } from "../duties/duties.ts";
+import { combine, type Evidence, withEvidence } from "../duties/duties.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 import { listenersFor } from "../invariants/servers.ts";
 import type { Applications, RunningContainer } from "./applications.ts";
@@ -287,13 +287,7 @@ class DeclaredCalls {
         cause.code !== "no-listener" ||
         !places.some((ns) => isSameObject(objectAt(ns, "socket", cause.object.key), cause.object)),
     );
-    return {
-      ...result,
-      findings: [...others, ...own.findings],
-      doubts: [...result.doubts, ...own.doubts],
-      warnings: [...(result.warnings ?? []), ...this.warnings],
-      cleared: merged([result.cleared ?? {}, own.cleared]),
-    };
+    return withEvidence({ ...result, findings: others }, { ...own, warnings: [...this.warnings] });
   }
 }
 

@@ -8,7 +8,7 @@ import type { LinkFault } from "../../inspect/failure/mismatch.ts";
 import type { Doubt, Verdict } from "../../lab/verdict.ts";
 import { distinct } from "../../util/group-by.ts";
 import { DUTIES, type Duty, type DutyResult, type DutyState } from "./duty-list.ts";
-import type { Finding } from "./finding.ts";
+import type { CheckResult, Finding } from "./finding.ts";
 
 /** `part` also stands for losses that were omitted, because another fault explains them. `unused` means that the cluster has no such traffic. */
 export type Scope = "whole" | "part" | "unused";
@@ -54,6 +54,15 @@ export function combine(all: readonly Evidence[]): Combined {
     cleared: merged(cleared),
   };
 }
+
+/** Returns the result for a cluster with what further checks have found. */
+export const withEvidence = (result: CheckResult, further: Combined): CheckResult => ({
+  ...result,
+  findings: [...result.findings, ...further.findings],
+  doubts: [...result.doubts, ...further.doubts],
+  warnings: [...(result.warnings ?? []), ...further.warnings],
+  cleared: merged([result.cleared ?? {}, further.cleared]),
+});
 
 /** Marks the duties of the findings as failing. */
 export const withFailures = (duties: readonly DutyResult[], findings: readonly Finding[]): DutyResult[] =>

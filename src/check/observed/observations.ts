@@ -9,7 +9,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { type Doubt, guessed, skipped } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { shortList } from "../../util/list-text.ts";
-import { combine, type Evidence, leftOpen, merged } from "../duties/duties.ts";
+import { combine, type Evidence, leftOpen, withEvidence } from "../duties/duties.ts";
 import type { Duty } from "../duties/duty-list.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 import { type Comparison, isDescribed, type Observed, observedIn, pairOf } from "./compare.ts";
@@ -196,17 +196,13 @@ export function withObservations(lab: Lab, result: CheckResult): CheckResult {
   ]);
   const links = result.links ?? result.findings.flatMap(({ link }) => link ?? []);
   const open = refuted.flatMap(({ link }) => (link ? pairOf(link) : []));
+  const warnings = [
+    ...own.warnings,
+    ...(faults.length > 0 ? [] : lossWarnings(observed)),
+    ...(members.length > 1 ? driverWarnings(members) : []),
+  ];
   return {
-    ...result,
-    findings: [...kept, ...own.findings],
-    doubts: [...result.doubts, ...own.doubts],
-    warnings: [
-      ...(result.warnings ?? []),
-      ...own.warnings,
-      ...(faults.length > 0 ? [] : lossWarnings(observed)),
-      ...(members.length > 1 ? driverWarnings(members) : []),
-    ],
-    cleared: merged([result.cleared ?? {}, own.cleared]),
+    ...withEvidence({ ...result, findings: kept }, { ...own, warnings }),
     links: [
       ...links.map((link) => (open.includes(pairOf(link)) ? { ...link, state: "unchecked" as const } : link)),
       ...own.findings.flatMap(({ link }) => link ?? []),
