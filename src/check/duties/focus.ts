@@ -14,6 +14,10 @@ export const isLarge = (lab: Lab): boolean => lab.orchestrators.nodes().length >
 export const involves = (focus: Focus, ...machines: string[]): boolean =>
   focus === null || machines.some((name) => focus.has(name));
 
+/** Returns each item with each of the others, in both orders. */
+export const orderedPairs = <T>(all: readonly T[]): (readonly [from: T, to: T])[] =>
+  all.flatMap((from) => all.filter((to) => to !== from).map((to) => [from, to] as const));
+
 /**
  * Returns the focus for some machines. Any pair of nodes may depend on a machine that is no node, so each segment then
  * supplies a node for all others to call.

@@ -4,6 +4,7 @@ import type { UnfitNode } from "../../inspect/causes/kernel-module.ts";
 import { endsKey, type LinkFault, localFinding } from "../../inspect/failure/mismatch.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { Finding } from "../duties/finding.ts";
+import { orderedPairs } from "../duties/focus.ts";
 
 /** The causes that describe state which a daemon could not set up. */
 const CONSEQUENCES: readonly CauseCode[] = ["kernel-module", "overlay-state", "no-backend", "unknown"];
@@ -26,11 +27,9 @@ function follows({ cause, ends, isStaleState, blocksControl, duty }: Finding, ma
 /** The ports of a node without VXLAN may be open, but it exchanges no overlay traffic with the others of its cluster. */
 export function linksWithoutVxlan(unfit: readonly UnfitNode[], nodes: readonly string[]): LinkFault[] {
   const isolated = unfit.filter(({ modules }) => modules.includes("vxlan")).map(({ cause }) => cause.machine);
-  return nodes.flatMap((from) =>
-    nodes
-      .filter((to) => to !== from && (isolated.includes(from) || isolated.includes(to)))
-      .map((to): LinkFault => ({ from, to, state: "fails" })),
-  );
+  return orderedPairs(nodes)
+    .filter(([from, to]) => isolated.includes(from) || isolated.includes(to))
+    .map(([from, to]): LinkFault => ({ from, to, state: "fails" }));
 }
 
 export function withKernelFeatures(unfit: readonly UnfitNode[], findings: readonly Finding[]): Finding[] {

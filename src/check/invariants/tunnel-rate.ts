@@ -11,6 +11,7 @@ import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import type { Evidence } from "../duties/duties.ts";
 import type { Finding } from "../duties/finding.ts";
+import { orderedPairs } from "../duties/focus.ts";
 import { type Counted, countedProbes, FLIGHT_NS } from "./counting-rules.ts";
 
 /** The stream has 10,000 packets per second, or 80 Mbit/s, which one modest transfer exceeds. */
@@ -96,7 +97,7 @@ export function checkTunnelRate(
 ): Evidence {
   if (nodes.length < 2) return { duty: "rate", scope: "unused" };
   const counted = countedProbes(lab, () =>
-    nodes.flatMap((from) => nodes.flatMap((to) => (from === to ? [] : streamsTo(from, to, hasEsp, vni)))),
+    orderedPairs(nodes).flatMap(([from, to]) => streamsTo(from, to, hasEsp, vni)),
   );
   const findings = groupBy(counted, ({ kind }) => kind).flatMap((alike) => {
     const [first, ...others] = distinct(alike, ({ machines }) => machines);

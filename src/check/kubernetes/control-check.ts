@@ -12,6 +12,7 @@ import { silenceText, staleReason, staleText } from "../../lab/kubernetes/node-c
 import type { Lab } from "../../lab/lab.ts";
 import { placeText } from "../../util/place-text.ts";
 import { type Finding, quorumAt } from "../duties/finding.ts";
+import { orderedPairs } from "../duties/focus.ts";
 
 const probeOf = (path: NodePath): NodePath & Probe => ({
   ...path,
@@ -45,10 +46,9 @@ export function optionalPortWarnings(lab: Lab, cluster: Cluster): string[] {
 
 /** Returns a warning if members reach each other only at their public addresses. Virtual time passes. */
 export function etcdAddressWarnings(lab: Lab, { members }: Cluster): string[] {
-  const running = members.filter(({ isRunning }) => isRunning);
-  const probes = running
-    .flatMap((member) => running.map((peer) => nodeProbe(member, peer, PEER_PORT, peer.address)))
-    .filter(({ node, peer }) => node !== peer && peer.address !== peer.peerAddress);
+  const probes = orderedPairs(members.filter(({ isRunning }) => isRunning))
+    .filter(([, peer]) => peer.address !== peer.peerAddress)
+    .map(([member, peer]) => nodeProbe(member, peer, PEER_PORT, peer.address));
   const index = runProbes(lab, probes).findIndex((loss) => loss !== null);
   if (index < 0) return [];
   const { node, peer } = probes[index];

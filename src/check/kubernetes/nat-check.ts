@@ -11,6 +11,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { hidingGateway } from "../../lab/network/translation.ts";
 import { gatewayOn } from "../../lab/network/underlay.ts";
 import type { Finding } from "../duties/finding.ts";
+import { orderedPairs } from "../duties/focus.ts";
 
 /**
  * Finds the pairs of nodes of which neither can start a handshake. An established tunnel can outlive its open port, so
@@ -25,9 +26,9 @@ function blockedTunnels(lab: Lab, { nodes, settings }: Cluster): Finding[] {
     sport: WIREGUARD_PORT,
     tunnel: "wireguard" as const,
   });
-  const inward = running
-    .flatMap((node) => running.map((peer) => call(node, peer)))
-    .filter(({ node, peer, address }) => node !== peer && hidingGateway(lab, node.name, address));
+  const inward = orderedPairs(running)
+    .map(([node, peer]) => call(node, peer))
+    .filter(({ node, address }) => hidingGateway(lab, node.name, address));
   const outward = runProbes(lab, inward).flatMap((loss, i) =>
     loss?.fault.code === "node-address" ? call(inward[i].peer, inward[i].node) : [],
   );

@@ -11,7 +11,7 @@ import type { Attachment } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import { skipped } from "../../lab/verdict.ts";
 import { type Evidence, leftOpen, warningOn } from "../duties/duties.ts";
-import { type Focus, involves } from "../duties/focus.ts";
+import { type Focus, involves, orderedPairs } from "../duties/focus.ts";
 
 export const POLICY_DOUBT = skipped(
   "network policies drop some probes, so the paths behind them were not checked",
@@ -79,27 +79,24 @@ export function checkPodNetwork(
 ): Evidence[] {
   const evidence: Evidence[] = [];
   const pods = nodes.flatMap(probePodOf);
+  const pairs = orderedPairs(pods).filter(([from, to]) => involves(focus, from.machine, to.machine));
   // A full-size probe makes the nodes learn a path MTU, so those come last.
   for (const isFullSize of [false, true]) {
-    const probes = pods.flatMap(({ machine, dev }) =>
-      pods
-        .filter((to) => to.machine !== machine && involves(focus, machine, to.machine))
-        .map((to): PodProbe => {
-          const probe = {
-            from: dev.ns,
-            address: to.addr,
-            proto: IPPROTO_TCP,
-            port: DISCARD_PORT,
-            ...(isFullSize && { lengthBytes: dev.mtu }),
-          };
-          return {
-            ...probe,
-            to: to.machine,
-            passes: ({ ns }) => ns === to.dev.ns,
-            expect: (observed) => unanswered(probe, observed),
-          };
-        }),
-    );
+    const probes = pairs.map(([{ dev }, to]): PodProbe => {
+      const probe = {
+        from: dev.ns,
+        address: to.addr,
+        proto: IPPROTO_TCP,
+        port: DISCARD_PORT,
+        ...(isFullSize && { lengthBytes: dev.mtu }),
+      };
+      return {
+        ...probe,
+        to: to.machine,
+        passes: ({ ns }) => ns === to.dev.ns,
+        expect: (observed) => unanswered(probe, observed),
+      };
+    });
     const isBroken = evidence.some(({ links }) => links !== undefined);
     const passed: Evidence = { duty: isFullSize ? "full-size" : "overlay", scope: "whole" };
     for (const [i, loss] of runProbes(cluster.lab, probes).entries())

@@ -15,7 +15,7 @@ import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../swarm/manager/manager-port.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Finding } from "../duties/finding.ts";
-import { type Focus, involves } from "../duties/focus.ts";
+import { type Focus, involves, orderedPairs } from "../duties/focus.ts";
 import type { SwarmCheck, UsableNetwork } from "./networks.ts";
 import { type NodeProbe, probeNodes } from "./probes.ts";
 
@@ -51,9 +51,7 @@ export const atText = ({ place }: ProbeLoss) => (place === null ? "" : ` at ${in
 
 export const pairsOf = (all: readonly ClusterNode[], focus: Focus) => {
   const nodes = all.filter(({ isTranslated }) => !isTranslated);
-  return nodes.flatMap((from) =>
-    nodes.filter((to) => to !== from && involves(focus, from.name, to.name)).map((to) => [from, to] as const),
-  );
+  return orderedPairs(nodes).filter(([from, to]) => involves(focus, from.name, to.name));
 };
 
 /** Reports whether the node has IPsec states or policies, which implies an encrypted overlay. */
