@@ -4,8 +4,6 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ICMP, IPPROTO_ICMPV6 } from "../../engine/wire/ipv4.ts";
 import { routableAddresses } from "../../lab/import/families.ts";
-import type { ImportSpec } from "../../lab/import/import-machine.ts";
-import { type Membership, membershipOf } from "../../lab/import/membership.ts";
 import { type Observation, type ProbeRun, parseProbes } from "../../lab/import/probes.ts";
 import { Lab, type LabSpec } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
@@ -14,6 +12,7 @@ import { everyRule } from "../../lab/rules/view.ts";
 import { onBranch } from "../../search/exchange/branches.ts";
 import { inTestbed } from "../../search/exchange/testbed.ts";
 import { counts } from "../invariants/counting-rules.ts";
+import { type DumpedMember, dumpedMembers } from "./dumped-members.ts";
 import { type Answer, type OuterPacket, type Probe, type Replay, replay } from "./replay.ts";
 
 export type Outcome = "both-work" | "both-fail" | "only-real-fails" | "only-emulated-fails" | "untested";
@@ -64,12 +63,11 @@ export function outcomeOf(real: Observation, emulated: readonly Answer[], isTunn
   return !works ? "both-fail" : protocol === "udp" ? "untested" : "only-emulated-fails";
 }
 
-interface Host extends ImportSpec, Membership {
-  readonly name: string;
-}
-
 /** Returns a function that finds the dumped machine which advertises or has an address. */
-function ownerLookup(lab: Lab, hosts: readonly Host[]): (address: IpAddr) => Host | undefined {
+function ownerLookup(
+  lab: Lab,
+  hosts: readonly DumpedMember[],
+): (address: IpAddr) => DumpedMember | undefined {
   const owners = Map.groupBy(
     lab.devices().flatMap((dev) => routableAddresses(dev, 4, 6).map(({ local }) => ({ local, dev }))),
     ({ local }) => local,
@@ -80,8 +78,13 @@ function ownerLookup(lab: Lab, hosts: readonly Host[]): (address: IpAddr) => Hos
 }
 
 /** For gossip, the peer sends and the observer receives. */
-function probeOf(lab: Lab, observation: Observation, observer: Host, peer: Host | undefined): Probe | null {
-  const nsOf = ({ name, dump, namespaces }: Host): NetNs | undefined =>
+function probeOf(
+  lab: Lab,
+  observation: Observation,
+  observer: DumpedMember,
+  peer: DumpedMember | undefined,
+): Probe | null {
+  const nsOf = ({ name, dump, namespaces }: DumpedMember): NetNs | undefined =>
     namespaceOf(
       lab,
       name,
@@ -110,9 +113,7 @@ const onEachBranch = (lab: Lab, probes: readonly Probe[]): Replay[][] =>
   });
 
 function compare(lab: Lab, runs: Observed["runs"]): Observed {
-  const hosts = lab.spec.machines.flatMap(({ name, imported }): Host | [] =>
-    imported ? { name, ...imported, ...membershipOf(imported.dump) } : [],
-  );
+  const hosts = dumpedMembers(lab.spec);
   const ownerOf = ownerLookup(lab, hosts);
   const planned = hosts.flatMap((host) =>
     (runs.get(host.name)?.observations ?? []).flatMap((observation) => {
