@@ -1,6 +1,6 @@
 /** The problems that `meshwire check` reports. */
 
-import type { Fault } from "../../inspect/failure/failure.ts";
+import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { causeKey, type LinkFault, type Mismatch, withJoinedCauses } from "../../inspect/failure/mismatch.ts";
 import { type FaultObject, isSameObject, objectAt } from "../../inspect/failure/object.ts";
 import type { Doubt } from "../../lab/verdict.ts";
@@ -42,6 +42,10 @@ export const absence = (cause: Fault, advice?: string): Finding => ({
   blocksControl: true,
   ...(advice !== undefined && { advice }),
 });
+
+/** The same for a member whose daemon has stopped, or cannot start. */
+export const stoppedDaemon = (machine: string, message: string, advice: string): Finding =>
+  absence(fault("no-listener", objectAt(machine, "node"), message), advice);
 
 /** The object of a control plane without a leader, as one of its members sees it. */
 export const quorumAt = (machine: string): FaultObject => objectAt(machine, "node", "quorum");

@@ -1,14 +1,12 @@
 /** Finds the members of a Kubernetes cluster that do not run. `control-check.ts` judges the quorum of one that the lab has built. */
 
-import { fault } from "../../inspect/failure/failure.ts";
-import { objectAt } from "../../inspect/failure/object.ts";
 import { builtCluster } from "../../lab/kubernetes/built.ts";
 import { LIST_SOUGHT } from "../../lab/kubernetes/collect-cluster.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { realListenersOf } from "../../lab/listeners.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { skipped } from "../../lab/verdict.ts";
-import { absence } from "../duties/finding.ts";
+import { stoppedDaemon } from "../duties/finding.ts";
 import { controlOutage, type DumpedMember, dumpedMembers } from "../observed/dumped-members.ts";
 import type { Members } from "../orchestrator.ts";
 
@@ -49,7 +47,7 @@ function checkDumpedServers(
         name,
         `The API server of ${name} does not list the nodes: ${error}`,
         "start it, and connect a majority of the servers, which etcd needs for its quorum",
-        hasQuorum ? objectAt(name, "node") : undefined,
+        hasQuorum,
       ),
     ),
     doubts: failed
@@ -69,8 +67,9 @@ export function kubernetesMembers(lab: Lab, running: readonly ClusterNode[]): Me
   const absent = nodes
     .filter(({ machine, startError }) => machine.isOn && startError !== null)
     .map(({ name, startError }) =>
-      absence(
-        fault("no-listener", objectAt(name, "node"), `k3s cannot start on ${name}: ${startError}`),
+      stoppedDaemon(
+        name,
+        `k3s cannot start on ${name}: ${startError}`,
         "remove that error; systemd then starts k3s again",
       ),
     );

@@ -1,13 +1,11 @@
 /** Judges what the daemons of dumped machines have said about their own part in a swarm. */
 
-import { fault } from "../../inspect/failure/failure.ts";
-import { objectAt } from "../../inspect/failure/object.ts";
 import { exitText, stoppedText } from "../../inspect/swarm/causes/daemon.ts";
 import { restartEffect } from "../../inspect/swarm/state.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { swarmNodes } from "../../lab/swarm/nodes.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
-import { absence, type Finding } from "../duties/finding.ts";
+import { type Finding, stoppedDaemon } from "../duties/finding.ts";
 import { controlOutage, type DumpedMember, dumpedMembers } from "../observed/dumped-members.ts";
 
 export const QUORUM_ADVICE =
@@ -16,9 +14,7 @@ export const QUORUM_ADVICE =
 export const unlockAdvice = (name: string): string => `run \`docker swarm unlock\` on ${name}`;
 
 function absenceOf({ name, swarmState, error }: DumpedMember): Finding[] {
-  const absent = (message: string, advice: string): Finding[] => [
-    absence(fault("no-listener", objectAt(name, "node"), message), advice),
-  ];
+  const absent = (message: string, advice: string): Finding[] => [stoppedDaemon(name, message, advice)];
   if (swarmState === "stopped") return absent(stoppedText(name), `run \`systemctl start docker\` on ${name}`);
   if (swarmState === "locked") return absent(exitText(name, error), unlockAdvice(name));
   // A node that has recovered keeps the state, but loses the error.
@@ -29,7 +25,6 @@ function absenceOf({ name, swarmState, error }: DumpedMember): Finding[] {
   );
 }
 
-/** With `hasLeader`, another dump proves the quorum, so only this node is cut off from it. */
 function outageOf({ name, swarmState, error, listed }: DumpedMember, hasLeader: boolean): Finding[] {
   if (listed.length > 0 || !(swarmState === "pending" || (swarmState === "active" && error !== "")))
     return [];
@@ -37,9 +32,8 @@ function outageOf({ name, swarmState, error, listed }: DumpedMember, hasLeader: 
     error === ""
       ? `Docker on ${name} has reached no leader since its start (Swarm: pending)`
       : `The manager ${name} reaches no leader or quorum: ${error}`;
-  if (!hasLeader) return [controlOutage(name, message, QUORUM_ADVICE)];
   const advice = `restore its path to 2377/tcp of the managers. If the swarm has removed ${name}, run \`docker swarm leave --force\` there, and join again`;
-  return [controlOutage(name, message, advice, objectAt(name, "node"))];
+  return [controlOutage(name, message, hasLeader ? advice : QUORUM_ADVICE, hasLeader)];
 }
 
 /** Only a leader answers `docker node ls`, so its list is the proof of a quorum. */
