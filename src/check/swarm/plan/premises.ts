@@ -68,6 +68,10 @@ const same = (query: string, lines: readonly string[], filter?: string): Facts =
   ...(filter && { filter }),
 });
 
+/** Returns the fact that the real list has at least these lines; none without lines. */
+const including = (query: string, lines: readonly string[], filter?: string): Facts[] =>
+  lines.length === 0 ? [] : [{ ...same(query, lines, filter), relation: "includes" }];
+
 const neverGrowing = (facts: Facts): Facts => ({ ...facts, neverGrows: true });
 
 const overlaysOf = ({ replica }: SwarmState): NetworkObject[] =>
@@ -114,7 +118,7 @@ function constraintFacts(swarm: SwarmState): Facts[] {
   );
   // A further constraint only narrows a task's choice, unless it names an ID that ends when its node leaves.
   return [
-    ...(lines.length === 0 ? [] : [{ query, filter, lines, relation: "includes" } as const]),
+    ...including(query, lines, filter),
     {
       query,
       filter: `grep -i 'node.id' | ${filter}`,
@@ -177,7 +181,7 @@ function remoteVolumeFacts(swarm: SwarmState): Facts[] {
   const mount = `${driver} a remote volume at {{.Target}} of ${NAME}`;
   const query = each("service", lineFor(".Spec.TaskTemplate.ContainerSpec.Mounts", mount));
   const filter = "sed -En -e 's/^[^ ]*(nfs|cifs)[^ ]* //p' -e '/^(local)?:/d' -e 's/^[^ ]+:[^ ]* //p'";
-  return lines.length === 0 ? [] : [{ query, filter, lines, relation: "includes" }];
+  return including(query, lines, filter);
 }
 
 const modeText = ({ replicas, job }: ServiceObject["spec"]): string =>
@@ -254,15 +258,7 @@ function networkFacts(overlays: readonly NetworkObject[], deletesAll: boolean): 
   return [
     // Docker 29 prints an absent range as `invalid Prefix`.
     same(query(settings.join("")), lines, "sed -e /vxlanid_list/d -e 's/ --ip-range invalid Prefix//g'"),
-    ...(subnets.length === 0
-      ? []
-      : [
-          {
-            query: query(lineFor(".IPAM.Config", "the subnet {{.Subnet}} of {{$.Name}}")),
-            lines: subnets,
-            relation: "includes",
-          } as const,
-        ]),
+    ...including(query(lineFor(".IPAM.Config", "the subnet {{.Subnet}} of {{$.Name}}")), subnets),
   ];
 }
 
