@@ -34,7 +34,7 @@ import { type Exit, INTERNET_ADDRESSES, Internet } from "../../search/exchange/i
 import type { Loss } from "../../search/exchange/loss.ts";
 import { shortened } from "../../search/exchange/shortened.ts";
 import type { Doubt } from "../../util/doubt.ts";
-import { distinct, groupBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import type { Duty } from "../duties/duty-list.ts";
 import type { CheckResult } from "../duties/finding.ts";
 import { isLarge } from "../duties/focus.ts";
@@ -396,13 +396,13 @@ export class OuterCalls {
           (service) => egress(ns, addr, service, machine),
         ),
       );
-    const loops = groupBy(
+    const loops = distinct(
       this.workload.publishedPorts.filter(
         ({ to, address }) => to !== bridge.machine && !isIp6(address) && !this.advertised.has(to),
       ),
       ({ protocol }) => protocol,
     ).map(
-      ([published]): Call => ({
+      (published): Call => ({
         ...published,
         from,
         bridge,

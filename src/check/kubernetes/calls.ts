@@ -33,7 +33,7 @@ import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { skipped } from "../../lab/verdict.ts";
 import { listen } from "../../search/exchange/exchange.ts";
 import type { Loss } from "../../search/exchange/loss.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import {
   type Call,
@@ -274,7 +274,7 @@ export class ClusterCalls {
         frontend.endpoints.map((one) => ({ ...one, protocol: frontend.protocol, frontend })),
       );
     const stride = isLarge(cluster.lab) ? Math.ceil(clients.size / MAX_CALLERS) : 1;
-    return groupBy(all, placeOf).flatMap(([{ address, port, frontend }], n): Call[] => {
+    return distinct(all, placeOf).flatMap(({ address, port, frontend }, n): Call[] => {
       const owner = this.ownerOf(address);
       // Whether an endpoint listens is an invariant of its own.
       for (const ns of this.placesOf(frontend, address)) listen(ns, protocolOf(frontend), port);

@@ -23,7 +23,7 @@ import { servicesOf } from "../../lab/swarm/map-state.ts";
 import { skipped } from "../../lab/verdict.ts";
 import { COMM as PROXY } from "../../swarm/network/docker-proxy.ts";
 import type { Doubt } from "../../util/doubt.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { type Call, type PublishedPort, portText } from "../calls/calls.ts";
 import { listenersFor, listensOn } from "../invariants/servers.ts";
 import { possibleTasks } from "./calls.ts";
@@ -32,7 +32,8 @@ import type { SwarmCheck } from "./networks.ts";
 type Port = Pick<PublishedPort, "protocol" | "port">;
 type MeshDoor = Omit<PublishedPort, "to" | "address">;
 
-const isSame = (a: Port, b: Port): boolean => a.protocol === b.protocol && a.port === b.port;
+const isAmong = ({ protocol, port }: Port, all: readonly Port[]): boolean =>
+  all.some((one) => one.protocol === protocol && one.port === port);
 const portOf = (protocol: string, port: number | undefined): Port[] =>
   (protocol === "tcp" || protocol === "udp") && port !== undefined ? [{ protocol, port }] : [];
 
@@ -76,7 +77,7 @@ function meshPorts({ lab, nodes }: SwarmCheck, ingress: IntendedNetwork | undefi
         ports.flatMap((label) => portOf(label.split("/")[1], Number.parseInt(label, 10))),
       ),
   ].map((port) => ({ ...port, servers: [], others }));
-  return groupBy([...intended, ...unattributed], portText).map(([first]) => ({
+  return distinct([...intended, ...unattributed], portText).map((first) => ({
     ...first,
     what: `${portText(first)} (published port)`,
   }));
@@ -105,8 +106,7 @@ function overIp4(lab: Lab, node: ClusterNode, mesh: readonly MeshDoor[]): Publis
   const address = (own.find(({ addr }) => addr === ip4Of(node)) ?? own[0])?.addr ?? ip4Of(node)!;
   const [relayed, translated] = [relayedPorts(lab, hostNs, address), translatedPorts(hostNs, () => true)];
   // docker-proxy serves a port that has no DNAT rule: since Docker 29.8, also one of the mesh.
-  const isRelayed = (port: Port): boolean =>
-    relayed.some((one) => isSame(one, port)) && !translated.some((one) => isSame(one, port));
+  const isRelayed = (port: Port): boolean => isAmong(port, relayed) && !isAmong(port, translated);
   // A port on another address is meant for the hosts of that network.
   const single = containerPortsOf(lab, node.machine)
     .filter((one) => one.ns !== ingressSandboxOf(hostNs) && [0, address].includes(one.address))
@@ -120,7 +120,7 @@ function overIp4(lab: Lab, node: ClusterNode, mesh: readonly MeshDoor[]): Publis
   const isInTunnel = own.some(({ addr, dev }) => addr === address && isTunnelDevice(dev));
   const outerAddress = isInTunnel ? own.find(({ dev }) => segmentOf(lab, dev))?.addr : undefined;
   return {
-    publishedPorts: groupBy([...mesh, ...single], portText).map(([port]) => ({
+    publishedPorts: distinct([...mesh, ...single], portText).map((port) => ({
       ...port,
       to: node.name,
       address,
@@ -145,17 +145,15 @@ function overIp6(lab: Lab, node: ClusterNode, mesh: readonly MeshDoor[]): Publis
     6,
   );
   return {
-    publishedPorts: groupBy([...relayed, ...translated], portText).map(([port]) => ({
+    publishedPorts: distinct([...relayed, ...translated], portText).map((port) => ({
       ...port,
       to: node.name,
       address,
       servers: kernel.namespaces.filter((ns) => ns !== hostNs || relayed.includes(port)),
       maxConnections: 1,
-      what: `${portText(port)} (${mesh.some((one) => isSame(one, port)) ? "published" : "host-mode"} port over IPv6)`,
+      what: `${portText(port)} (${isAmong(port, mesh) ? "published" : "host-mode"} port over IPv6)`,
     })),
-    relays: mesh
-      .filter((port) => relayed.some((one) => isSame(one, port)))
-      .flatMap((port) => relayOf(node, port)),
+    relays: mesh.filter((port) => isAmong(port, relayed)).flatMap((port) => relayOf(node, port)),
   };
 }
 
