@@ -77,16 +77,11 @@ function checkFamily(lab: Lab, nodes: readonly Host[], referencesOf: References,
       .flatMap(addressesIn);
     for (const bridge of bridgesOf(lab, name, remote)) {
       const [client, peer] = containers.filter(({ addr }) => contains(bridge, addr));
-      for (const address of client === undefined ? [] : [peer?.addr, ...outside]) {
-        if (address === undefined) continue;
-        const {
-          dev: { ns },
-          addr: source,
-        } = client;
-        const cause = comparison.examine({ from: () => ns, source, address, service: null }, [
-          name,
-          ...names,
-        ]);
+      if (client === undefined) continue;
+      const { ns } = client.dev;
+      for (const address of [peer?.addr, ...outside].filter((one) => one !== undefined)) {
+        const request = { from: () => ns, source: client.addr, address, service: null };
+        const cause = comparison.examine(request, [name, ...names]);
         const problem = `${placeOf(ns)} does not reach ${formatIp(address)}`;
         if (cause !== null) return { ends: [name], problem, cause };
       }

@@ -26,6 +26,7 @@ import {
   isInvented,
   isRouter,
   matchingRoute,
+  placeOf as namespaceText,
   underlayOf,
 } from "../../lab/network/underlay.ts";
 import { SPARE_PORT } from "../../lab/network/wire-packet.ts";
@@ -34,7 +35,6 @@ import { skipped } from "../../lab/verdict.ts";
 import { listen } from "../../search/exchange/exchange.ts";
 import type { Loss } from "../../search/exchange/loss.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
-import { placeText } from "../../util/place-text.ts";
 import {
   type Call,
   directCall,
@@ -59,7 +59,8 @@ const MAX_CALLERS = 4;
 export const isApi = ({ service, port }: Pick<Frontend, "service" | "port">): boolean =>
   service === "default/kubernetes" || (service === "" && port === 443);
 
-const protocolOf = ({ protocol }: Frontend): Call["protocol"] => (protocol === IPPROTO_TCP ? "tcp" : "udp");
+export const protocolOf = ({ protocol }: Frontend): Call["protocol"] =>
+  protocol === IPPROTO_TCP ? "tcp" : "udp";
 
 export class ClusterCalls {
   private readonly cluster: ClusterState;
@@ -161,9 +162,7 @@ export class ClusterCalls {
   private policyExcuse({ exchange: { from, what, purpose, duty, option }, place }: Loss<Call>): Exemption {
     if (option !== undefined) return {};
     if (purpose === "sender")
-      return {
-        warning: `a network policy keeps ${placeText({ machine: from.kernel.name, netns: from.name })} from the ${what}`,
-      };
+      return { warning: `a network policy keeps ${namespaceText(from)} from the ${what}` };
     if (this.cluster.node(place.machine)?.dump !== undefined) return { doubt: POLICY_DOUBT };
     if (duty !== "published-ports") return { warning: POLICY_WARNING };
     return {
@@ -276,13 +275,10 @@ export class ClusterCalls {
     const stride = isLarge(cluster.lab) ? Math.ceil(clients.size / MAX_CALLERS) : 1;
     return distinct(all, placeOf).flatMap(({ address, port, frontend }, n): Call[] => {
       const owner = this.ownerOf(address);
+      const isOfApi = isApi(frontend);
       // Whether an endpoint listens is an invariant of its own.
       for (const ns of this.placesOf(frontend, address)) listen(ns, protocolOf(frontend), port);
-      if (
-        owner === undefined ||
-        cluster.node(owner.machine) === undefined ||
-        (isApi(frontend) && !this.hasApiServer)
-      )
+      if (owner === undefined || cluster.node(owner.machine) === undefined || (isOfApi && !this.hasApiServer))
         return [];
       const call = {
         to: owner.machine,
@@ -291,7 +287,7 @@ export class ClusterCalls {
         port,
         servers: [owner.dev.ns],
       };
-      const callers = [...clients].filter((_, i) => isApi(frontend) || i % stride === n % stride);
+      const callers = [...clients].filter((_, i) => isOfApi || i % stride === n % stride);
       const server = pods.find(({ addr }) => addr === address);
       if (server !== undefined) {
         const special = pods.filter((pod) => pod.isSingledOut(address) || server.isSingledOut(pod.addr));
@@ -302,15 +298,14 @@ export class ClusterCalls {
           what: `pod to ${podText(server)}`,
         }));
       }
-      const target = `the ${isApi(frontend) ? "API server" : serviceText(frontend)} at ${formatIpPort(address, port)}`;
+      const target = `the ${isOfApi ? "API server" : serviceText(frontend)} at ${formatIpPort(address, port)}`;
+      const podDuty = isOfApi ? "api" : "services";
+      const nodeDuty = isOfApi ? "control" : "services";
       return callers.flatMap(([node, pod]): Call[] => {
-        const [podDuty, nodeDuty] = isApi(frontend)
-          ? (["api", "control"] as const)
-          : (["services", "services"] as const);
         const fromPod: Call = { ...call, duty: podDuty, from: pod.dev.ns, what: `pod to ${target}` };
         const fromNode: Call = { ...call, duty: nodeDuty, from: node.ns, what: `node to ${target}` };
         // A built node has its own address for the API server.
-        return isApi(frontend) && node.dump === undefined ? [fromPod] : [fromPod, fromNode];
+        return isOfApi && node.dump === undefined ? [fromPod] : [fromPod, fromNode];
       });
     });
   }

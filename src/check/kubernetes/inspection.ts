@@ -2,7 +2,7 @@
 
 import { routeDump } from "../../engine/ctl/route.ts";
 import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
-import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import {
   bridgeNetfilterFault,
@@ -32,7 +32,7 @@ import { groupBy } from "../../util/group-by.ts";
 import { type Evidence, faultOn, leftOpen, PROBED, warningOn } from "../duties/duties.ts";
 import { listenersFor, listensOn, refusal } from "../invariants/servers.ts";
 import { conntrackFlows, unknownFlowWarnings } from "../invariants/udp-flows.ts";
-import { isApi } from "./calls.ts";
+import { isApi, protocolOf } from "./calls.ts";
 
 /** The ports of kubelet and of kube-proxy's health check, which no built node opens. */
 const DAEMON_PORTS = [10250, 10256];
@@ -51,7 +51,7 @@ function serverFault(node: NodeState, frontend: Frontend, endpoint: Endpoint): F
   const owner = cluster.podWith(endpoint.address) ?? ownerOf(cluster.lab, endpoint.address);
   if (owner === undefined || !isProbed(frontend)) return found;
   if (isApi(frontend) && !(cluster.node(owner.machine)?.dump && showsDaemons(cluster))) return found;
-  const protocol = frontend.protocol === IPPROTO_TCP ? "tcp" : "udp";
+  const protocol = protocolOf(frontend);
   const port = servedPort(owner, frontend.protocol, endpoint.port);
   const listens = listensOn(cluster.lab, owner.dev.ns, protocol, port);
   if (listens === true) return found;
