@@ -16,6 +16,7 @@ import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { skipped } from "../../lab/verdict.ts";
 import { COMM as PROXY } from "../../swarm/network/docker-proxy.ts";
 import { distinct } from "../../util/group-by.ts";
+import { type Combined, combine } from "../duties/duties.ts";
 import type { CheckLists, Finding } from "../duties/finding.ts";
 import { listenersFor } from "../invariants/servers.ts";
 import {
@@ -29,10 +30,10 @@ import {
 const flowText = ({ address, port, server }: UdpFlow): string =>
   `a UDP flow for ${formatIpPort(address, port)} still leads to ${formatIp(server)}`;
 
-type Flows = CheckLists<"findings" | "doubts" | "warnings">;
+type Flows = Partial<CheckLists<"findings" | "doubts" | "warnings">>;
 
 /** Every update of a UDP service leaves such entries for five minutes. They matter only if their clients still send. */
-function checkBalancer(lab: Lab, { endpoint: { ns, node }, services }: Balancer): Partial<Flows> {
+function checkBalancer(lab: Lab, { endpoint: { ns, node }, services }: Balancer): Flows {
   if (services.length === 0 || ns.sysctl.get(EXPIRE_CONNECTIONS) !== "0") return {};
   const servers = new Set(services.flatMap(({ dests }) => dests.map(({ addr }) => addr)));
   const stale = ipvsFlows(lab, ns).filter((flow) => !servers.has(flow.server) && mayContinue(lab, flow));
@@ -52,7 +53,7 @@ function checkBalancer(lab: Lab, { endpoint: { ns, node }, services }: Balancer)
 const isPublishing = (rule: RuleView): boolean =>
   rule.action === "DNAT" && rule.nat !== null && lists(rule, { protocol: IPPROTO_UDP });
 
-function checkHost(lab: Lab, { name, machine: { hostNs } }: ClusterNode): Partial<Flows> {
+function checkHost(lab: Lab, { name, machine: { hostNs } }: ClusterNode): Flows {
   const rules = rulesOf(hostNs, "nat").filter(isPublishing);
   if (rules.length === 0) return {};
   const own = attachmentsIn(hostNs).map(({ addr }) => addr);
@@ -77,17 +78,14 @@ function checkHost(lab: Lab, { name, machine: { hostNs } }: ClusterNode): Partia
   return { findings: distinct(findings, evidenceText), warnings: unknownFlowWarnings(lab, hostNs) };
 }
 
-export function checkFlows(lab: Lab, nodes: readonly ClusterNode[], balancers: readonly Balancer[]): Flows {
+export function checkFlows(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  balancers: readonly Balancer[],
+): Combined {
   const parts = [
     ...nodes.map((one) => checkHost(lab, one)),
     ...balancers.map((one) => checkBalancer(lab, one)),
   ];
-  return {
-    findings: parts.flatMap(({ findings = [] }) => findings),
-    doubts: distinct(
-      parts.flatMap(({ doubts = [] }) => doubts),
-      ({ what }) => what,
-    ),
-    warnings: [...new Set(parts.flatMap(({ warnings = [] }) => warnings))],
-  };
+  return combine(parts.map((one) => ({ duty: "tables", scope: "whole", ...one })));
 }
