@@ -4,7 +4,7 @@ import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { pathFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { controlPaths, type NodePath, nodePath } from "../../inspect/kubernetes/control-paths.ts";
-import { type Probe, runProbes, unanswered } from "../../inspect/probe/probe.ts";
+import { type Probe, type ProbeLoss, runProbes, unanswered } from "../../inspect/probe/probe.ts";
 import type { Cluster } from "../../kube/cluster.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import { PEER_PORT } from "../../kube/plane/control-plane.ts";
@@ -22,6 +22,13 @@ const probeOf = (path: NodePath): NodePath & Probe => ({
 export const nodeProbe = (...ends: Parameters<typeof nodePath>): NodePath & Probe =>
   probeOf(nodePath(...ends));
 
+/** Returns the paths whose probes are lost. Virtual time passes. */
+export const lostPaths = (
+  lab: Lab,
+  probes: readonly (NodePath & Probe)[],
+): (NodePath & { loss: ProbeLoss })[] =>
+  runProbes(lab, probes).flatMap((loss, i) => (loss === null ? [] : { ...probes[i], loss }));
+
 /** The ports that the lab does not use, and that only some real clusters need. */
 const OPTIONAL_PORTS = [
   { port: 2379, on: "members", use: "members need it to join and manage an embedded etcd" },
@@ -34,13 +41,10 @@ export function optionalPortWarnings(lab: Lab, cluster: Cluster): string[] {
     const probes = cluster.members
       .flatMap((member) => cluster[on].map((peer) => nodeProbe(member, peer, port)))
       .filter(({ node, peer }) => node !== peer && node.isRunning && peer.isRunning);
-    const warnings = runProbes(lab, probes).flatMap((loss, i) => {
-      const { node, peer } = probes[i];
-      return loss === null
-        ? []
-        : `${node.name} cannot reach ${port}/tcp of ${peer.name} (${loss.place === null ? "" : `at ${placeText(loss.place)}: `}${loss.reason}); ${use}`;
-    });
-    return warnings.slice(0, 1);
+    const [lost] = lostPaths(lab, probes);
+    if (lost === undefined) return [];
+    const { node, peer, loss } = lost;
+    return `${node.name} cannot reach ${port}/tcp of ${peer.name} (${loss.place === null ? "" : `at ${placeText(loss.place)}: `}${loss.reason}); ${use}`;
   });
 }
 
@@ -49,9 +53,9 @@ export function etcdAddressWarnings(lab: Lab, { members }: Cluster): string[] {
   const probes = orderedPairs(members.filter(({ isRunning }) => isRunning))
     .filter(([, peer]) => peer.address !== peer.peerAddress)
     .map(([member, peer]) => nodeProbe(member, peer, PEER_PORT, peer.address));
-  const index = runProbes(lab, probes).findIndex((loss) => loss !== null);
-  if (index < 0) return [];
-  const { node, peer } = probes[index];
+  const [lost] = lostPaths(lab, probes);
+  if (lost === undefined) return [];
+  const { node, peer } = lost;
   return [
     `${node.name} reaches ${PEER_PORT}/tcp of ${peer.name} only at its public address, which the embedded etcd of k3s does not use; keep k3s servers in one site, or connect them with a VPN`,
   ];
@@ -61,10 +65,7 @@ export function etcdAddressWarnings(lab: Lab, { members }: Cluster): string[] {
 export function checkControlPlane(lab: Lab, cluster: Cluster): Finding[] {
   const findings: Finding[] = [];
   const roots = new Map<KubeNode, Fault>();
-  const probes = controlPaths(cluster).map(probeOf);
-  for (const [i, loss] of runProbes(lab, probes).entries()) {
-    if (loss === null) continue;
-    const { node, peer, port } = probes[i];
+  for (const { node, peer, port, loss } of lostPaths(lab, controlPaths(cluster).map(probeOf))) {
     const cause = loss.fault;
     roots.set(node, cause);
     const finding = pathFinding(node.name, peer.name, `${port}/tcp: ${loss.reason}`, cause);

@@ -3,7 +3,6 @@
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { pathFinding } from "../../inspect/failure/mismatch.ts";
 import { nodePath } from "../../inspect/kubernetes/control-paths.ts";
-import { runProbes } from "../../inspect/probe/probe.ts";
 import type { Cluster } from "../../kube/cluster.ts";
 import { WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
@@ -12,6 +11,7 @@ import { hidingGateway } from "../../lab/network/translation.ts";
 import { gatewayOn } from "../../lab/network/underlay.ts";
 import type { Finding } from "../duties/finding.ts";
 import { orderedPairs } from "../duties/focus.ts";
+import { lostPaths } from "./control-check.ts";
 
 /**
  * Finds the pairs of nodes of which neither can start a handshake. An established tunnel can outlive its open port, so
@@ -29,13 +29,12 @@ function blockedTunnels(lab: Lab, { nodes, settings }: Cluster): Finding[] {
   const inward = orderedPairs(running)
     .map(([node, peer]) => call(node, peer))
     .filter(({ node, address }) => hidingGateway(lab, node.name, address));
-  const outward = runProbes(lab, inward).flatMap((loss, i) =>
-    loss?.fault.code === "node-address" ? call(inward[i].peer, inward[i].node) : [],
+  const outward = lostPaths(lab, inward).flatMap(({ node, peer, loss }) =>
+    loss.fault.code === "node-address" ? call(peer, node) : [],
   );
-  return runProbes(lab, outward).flatMap((loss, i) => {
+  return lostPaths(lab, outward).flatMap(({ node, peer, loss }) => {
     // WireGuard discards a probe that arrives.
-    if (loss === null || loss.cause.startsWith("WIREGUARD_")) return [];
-    const { node, peer } = outward[i];
+    if (loss.cause.startsWith("WIREGUARD_")) return [];
     const problem = `a new WireGuard handshake (${WIREGUARD_PORT}/udp): ${loss.reason}`;
     return pathFinding(node.name, peer.name, problem, loss.fault);
   });
