@@ -17,7 +17,8 @@ import { rulesOf } from "../../lab/rules/view.ts";
 import { dumpedSandboxes } from "../../lab/swarm/dumps.ts";
 import { isMember, isNodeWithoutVxlan } from "../../lab/swarm/nodes.ts";
 import { RECOLLECT, skipped } from "../../lab/verdict.ts";
-import type { CheckLists, Finding } from "../duties/finding.ts";
+import type { Doubt } from "../../util/doubt.ts";
+import type { Finding } from "../duties/finding.ts";
 
 const INGRESS_SANDBOX = "ingress_sbox";
 
@@ -93,7 +94,10 @@ function firstLack(
 }
 
 /** Returns at most one finding for each node. */
-export function checkSandboxes(lab: Lab, nodes: readonly ClusterNode[]): CheckLists<"findings" | "doubts"> {
+export function checkSandboxes(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+): { findings: Finding[]; doubts: Doubt[] } {
   const members = nodes.filter(({ name }) => {
     const dump = dumpOf(lab, name);
     return dump !== undefined && isMember(dump) && !isNodeWithoutVxlan(dump);
