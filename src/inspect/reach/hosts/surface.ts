@@ -53,17 +53,13 @@ import { Dumps } from "./dumps.ts";
 import { ruleHostOf } from "./rule-host.ts";
 import { translatedAddresses } from "./translated.ts";
 
-export const LOOPBACK = prefixRange(0x7f000000, 8);
+export const [LOOPBACK] = spansOf("127.0.0.0/8");
 const LOOPBACK_HOSTS = [plus(LOOPBACK[0], 1), plus(LOOPBACK[1], -1)];
 const [LINK_LOCAL] = spansOf("fe80::/10");
 export const RESERVED = spansOf("0.0.0.0", "127.0.0.0/8", "224.0.0.0/3", "::/127", "ff00::/8");
 /** The ranges that the internet does not route. */
 export const PRIVATE = rangesOf([
-  prefixRange(0x0a000000, 8),
-  prefixRange(0x64400000, 10),
-  prefixRange(0xa9fe0000, 16),
-  prefixRange(0xac100000, 12),
-  prefixRange(0xc0a80000, 16),
+  ...spansOf("10.0.0.0/8", "100.64.0.0/10", "169.254.0.0/16", "172.16.0.0/12", "192.168.0.0/16"),
   ...spansOf("fc00::/7", "fe80::/9"),
 ]);
 

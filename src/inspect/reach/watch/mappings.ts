@@ -17,9 +17,8 @@ const fromRemotes = (sessions: readonly Session[]): Term => [
   { field: SOURCE, set: setOf(sessions.map(({ ends }) => ends.remoteAddr)) },
 ];
 
-const byPort = (sessions: readonly Session[]): Session[][] => [
-  ...Map.groupBy(sessions, ({ ends }) => ends.publicPort).values(),
-];
+const byPort = (sessions: readonly Session[]): Session[][] =>
+  groupBy(sessions, ({ ends }) => `${ends.publicPort}`);
 
 /** Returns a lookup that summarises each group of sessions on its first use. */
 function summaries<Key, Summary>(

@@ -8,6 +8,7 @@ import {
   NF_INET_NUMHOOKS,
   NF_INET_POST_ROUTING,
   NF_INET_PRE_ROUTING,
+  NF_IP_PRI_CONNTRACK_CONFIRM,
 } from "../../../engine/core/hooks.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { PACKET_HOST, type Skb } from "../../../engine/core/skb.ts";
@@ -20,7 +21,8 @@ import { eventOf } from "../../../engine/trace/events.ts";
 import { ipProtocol } from "../../../engine/wire/inet.ts";
 import { ipNumber } from "../../../engine/wire/ip-number.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
-import { familiesOf, hooksOf } from "../../../lab/import/families.ts";
+import { hooksOf } from "../../../lab/import/families.ts";
+import { familiesIn } from "../../../lab/network/underlay.ts";
 import { DESTINATION, Partition, PORT, SOURCE, SOURCE_PORT, single } from "../../../lab/rules/ranges.ts";
 import { override } from "../../snapshot/in-snapshot.ts";
 import { isBareProbe } from "../probe-packet.ts";
@@ -32,11 +34,10 @@ import { routedAddresses, routedPorts, watchDriver, watchMultipath, watchQueue }
 import { fieldOf, type Watcher } from "./watcher.ts";
 
 const FIRST_PRIORITY = -0x80000000;
-const CONFIRM_PRIORITY = 0x7fffffff;
 const ALL_HOOKS = Array.from({ length: NF_INET_NUMHOOKS }, (_, hook) => hook as Hook);
 
 export function registerHooks(ns: NetNs, hooks: readonly Hook[], priority: number, fn: HookFn): void {
-  for (const family of familiesOf(ns))
+  for (const family of familiesIn(ns))
     for (const hook of hooks) hooksOf(ns, family).register({ name: "reach", hook, priority, fn });
 }
 
@@ -64,7 +65,7 @@ export class NamespaceWatch {
       if (table.family === "ip" || ns.ipv6 !== null) watchTable(watcher, table);
     for (const table of nftOf(ns).tables)
       for (const chain of table.chains)
-        for (const family of familiesOf(ns)) watchChain(watcher, ns, chain, family);
+        for (const family of familiesIn(ns)) watchChain(watcher, ns, chain, family);
     for (const dev of ns.devices()) {
       watchDriver(watcher, dev);
       watchQueue(watcher, dev);
@@ -172,7 +173,7 @@ export class NamespaceWatch {
       if (isFlooded && this.watcher.follows(skb)) this.forgetLater(skb);
       return NF_ACCEPT;
     };
-    registerHooks(this.ns, [NF_INET_PRE_ROUTING], CONFIRM_PRIORITY, fn);
+    registerHooks(this.ns, [NF_INET_PRE_ROUTING], NF_IP_PRI_CONNTRACK_CONFIRM, fn);
   }
 
   private forgetLater(skb: Skb): void {

@@ -10,8 +10,8 @@ import { ipProtocol } from "../../../engine/wire/inet.ts";
 import { ipOfNumber } from "../../../engine/wire/ip-number.ts";
 import { IP6_OVERFLOW } from "../../../engine/wire/ip6-table.ts";
 import { IPPROTO_TCP } from "../../../engine/wire/ipv4.ts";
-import { familiesOf } from "../../../lab/import/families.ts";
 import { dumpedListeners } from "../../../lab/import/sockets.ts";
+import { familiesIn } from "../../../lab/network/underlay.ts";
 import { DESTINATION, PORT, SOURCE, SOURCE_PORT, single } from "../../../lab/rules/ranges.ts";
 import type { Condition } from "../../../lab/rules/tuple-conditions.ts";
 import { tcpSockets, udpSockets } from "../../../userland/net/socket-table.ts";
@@ -20,7 +20,7 @@ import { headerOf, type Watcher } from "./watcher.ts";
 
 /** Binds a socket without a program for each listener in the output of `ss`. Call it inside `inSnapshot`. */
 export function bindDumpedSockets(ns: NetNs, text: string): void {
-  for (const { protocol, addr, port, device, family } of familiesOf(ns).flatMap((one) =>
+  for (const { protocol, addr, port, device, family } of familiesIn(ns).flatMap((one) =>
     dumpedListeners(text, one),
   )) {
     const dev = ns.device(device) ?? null;

@@ -86,25 +86,17 @@ function watchNat(watcher: Watcher, spec: NatTarget, run: TargetFn): TargetFn {
 function watchedRun(watcher: Watcher, { spec, run }: CompiledTarget): TargetFn {
   if (targetOf(spec).reads?.(spec) === "path") return run;
   if (isSkipped(spec)) return () => XT_CONTINUE;
-  switch (spec.name) {
-    case "DNAT":
-    case "SNAT":
-    case "MASQUERADE":
-    case "REDIRECT":
-    case "NETMAP":
-      return watchNat(watcher, withNatHandles(spec), run);
-    case "REJECT":
-      // A reset or an ICMP error would confirm or end conntrack entries, which later packets would meet.
-      return (skb) => {
-        if (!watcher.isMuted && watcher.follows(skb)) watcher.attempt.rejected.add(skb.trace!);
-        return NF_DROP;
-      };
-    default:
-      return (skb, ...rest) => {
-        watcher.approximate(skb, spec.name);
-        return watcher.isMuted ? NF_ACCEPT : run(skb, ...rest);
-      };
-  }
+  if ("minAddr" in spec) return watchNat(watcher, withNatHandles(spec), run);
+  // A reset or an ICMP error would confirm or end conntrack entries, which later packets would meet.
+  if (spec.name === "REJECT")
+    return (skb) => {
+      if (!watcher.isMuted && watcher.follows(skb)) watcher.attempt.rejected.add(skb.trace!);
+      return NF_DROP;
+    };
+  return (skb, ...rest) => {
+    watcher.approximate(skb, spec.name);
+    return watcher.isMuted ? NF_ACCEPT : run(skb, ...rest);
+  };
 }
 
 /** Returns a target that also reports what it reads. */
