@@ -1,15 +1,17 @@
-/** Finds the socket that a probe would reach, including those that only the dump of a node lists. */
+/** Intercepts a probe before its socket, and finds that socket, also if only the dump of a node lists it. */
 
+import { DROP } from "../../../engine/core/drop-reason.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { Skb } from "../../../engine/core/skb.ts";
-import { inetInputDev } from "../../../engine/inet/inet-net.ts";
+import { inetInputDev, inetOf } from "../../../engine/inet/inet-net.ts";
 import { Sock, sockOf, TCP_LISTEN } from "../../../engine/socket/sock.ts";
 import { UdpSock, udpOf } from "../../../engine/socket/udp-sock.ts";
 import { tcpOf } from "../../../engine/tcp/tcp-net.ts";
 import { ipProtocol } from "../../../engine/wire/inet.ts";
+import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import { ipOfNumber } from "../../../engine/wire/ip-number.ts";
 import { IP6_OVERFLOW } from "../../../engine/wire/ip6-table.ts";
-import { IPPROTO_TCP } from "../../../engine/wire/ipv4.ts";
+import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { dumpedListeners } from "../../../lab/import/sockets.ts";
 import { familiesIn } from "../../../lab/network/underlay.ts";
 import { DESTINATION, PORT, SOURCE, SOURCE_PORT, single } from "../../../lab/rules/ranges.ts";
@@ -77,4 +79,34 @@ export function listenerFor(ns: NetNs, skb: Skb): Sock | null {
   return ipProtocol(skb.view, skb.data) === IPPROTO_TCP
     ? tcpOf(ns).lookupListener(saddr, sport, daddr, dport, inetInputDev(skb))
     : udpOf(ns).lookup(saddr, sport, daddr, dport, inetInputDev(skb));
+}
+
+export const isTunnelSocket = (sock: Sock | null): boolean =>
+  sock instanceof UdpSock && sock.encapRcv !== null;
+
+/**
+ * Keeps packets and ICMP errors from the programs of a namespace. Only the datagrams of tunnels go on, and the messages
+ * that `passesIcmp` selects. `takes` first sees each packet of TCP or UDP at its IP header, and may consume it.
+ */
+export function intercept(
+  ns: NetNs,
+  family: IpFamily,
+  passesIcmp: (skb: Skb) => boolean,
+  takes?: (skb: Skb, protocol: number) => boolean,
+): void {
+  const { protocols } = inetOf(ns, family);
+  const icmp = family === 6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP;
+  for (const protocol of [IPPROTO_TCP, IPPROTO_UDP, icmp]) {
+    const handler = protocols[protocol]!;
+    const rcv = (skb: Skb): void => {
+      const { data } = skb;
+      skb.data = skb.netOff;
+      if (protocol !== icmp && takes?.(skb, protocol)) return;
+      const isForTunnel = protocol === IPPROTO_UDP && isTunnelSocket(listenerFor(ns, skb));
+      skb.data = data;
+      if (protocol === icmp ? passesIcmp(skb) : isForTunnel) handler.rcv(skb);
+      else skb.drop(DROP.NO_SOCKET);
+    };
+    protocols[protocol] = { rcv, err() {} };
+  }
 }
