@@ -2,7 +2,7 @@
 
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import { type RouteSpec, routeAdd, routeDel } from "../../engine/ctl/route.ts";
-import type { Entry, Header } from "./entry.ts";
+import type { Entry } from "./entry.ts";
 import type { Flight } from "./flight.ts";
 import type { Cause } from "./listeners.ts";
 import type { ReachOutcome } from "./types.ts";
@@ -57,10 +57,10 @@ export function tryPlaces(forward: Forward, guess: Cause): ReachOutcome[] {
   return [];
 }
 
-/** Records a doubt for each other place that the rules suggest, and that would change the `outcomes` for `dialled`. */
-export function doubtRivals(forward: Forward, dialled: Header, outcomes: readonly ReachOutcome[]): void {
+/** Records a doubt for each other place that the rules suggest, and that would change the `outcomes`. */
+export function doubtRivals(forward: Forward, outcomes: readonly ReachOutcome[]): void {
   const { request, protocol, entry, watcher, causes } = forward;
-  for (const [route, cause] of entry.rivals?.(request, dialled, protocol, outcomes) ?? []) {
+  for (const [route, cause] of entry.rivals?.(request, watcher.packets.point, protocol, outcomes) ?? []) {
     const both = [outcomes, tryPlace(forward, route).outcomes];
     // A condition such as an exceeded rate limit closes no port.
     if (watcher.attempt.reversed.length > 0 && outcomes.some(isOpen)) break;

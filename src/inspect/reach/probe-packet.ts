@@ -13,15 +13,8 @@ import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
 import { inetAddrType, ipRouteOutputKey, skbSetRoute } from "../../engine/ipv4/route/route.ts";
 import { skbXfrmLookup } from "../../engine/ipv4/route/route-xfrm.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
-import {
-  ETH_HLEN,
-  ETH_P_IP,
-  ETH_P_IPV6,
-  setEthDst,
-  setEthSrc,
-  setEthType,
-} from "../../engine/wire/ethernet.ts";
-import { ipHeaderLen, ipProtocol, ipTotLen, isIp6Header, l4ChecksumSet } from "../../engine/wire/inet.ts";
+import { ETH_HLEN, setEthDst, setEthSrc, setEthType } from "../../engine/wire/ethernet.ts";
+import { ipHeaderLen, ipProtocol, ipTotLen, l4ChecksumSet } from "../../engine/wire/inet.ts";
 import { ipNeedsZone } from "../../engine/wire/ip-address.ts";
 import { ALL_ADDRESSES, familyOfNumber, type IpNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
@@ -79,7 +72,7 @@ export function receiveProbe(skb: Skb, dev: NetDevice, { port, vlans }: Inlet): 
   const off = skb.push(ETH_HLEN);
   setEthDst(skb.view, off, dev.addrHi, dev.addrLo);
   setEthSrc(skb.view, off, OUTSIDE_MAC.hi, OUTSIDE_MAC.lo);
-  setEthType(skb.view, off, isIp6Header(skb.view, off + ETH_HLEN) ? ETH_P_IPV6 : ETH_P_IP);
+  setEthType(skb.view, off, skb.protocol);
   for (const { protocol, id } of vlans.toReversed()) {
     skb.vlanProto = protocol;
     skb.vlanTci = id;

@@ -116,7 +116,7 @@ function impliedDnat({ spec: { ip, matches }, chain }: Rule, address: IpNumber):
   return [`-p ${protocol} --dport ${published.join(":")} -j DNAT --to-destination ${target}:${inner.at(-1)}`];
 }
 
-const verdictRule = (verdict: NftVerdictName, chain = ""): NftRule => ({
+export const verdictRule = (verdict: NftVerdictName, chain = ""): NftRule => ({
   handle: 0,
   statements: [{ kind: "verdict", verdict, chain }],
   text: () => `${verdict} ${chain}`.trim(),
