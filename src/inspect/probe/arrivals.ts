@@ -5,16 +5,15 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Skb } from "../../engine/core/skb.ts";
 import type { Receiver } from "../../engine/core/skb-pool.ts";
 import { MS } from "../../engine/sim/sim.ts";
-import { IPPROTO_TCP, IPPROTO_UDP, ipDaddr, ipProtocol, ipSaddr } from "../../engine/wire/ipv4.ts";
+import { IPPROTO_TCP, IPPROTO_UDP, ipProtocol, ipSaddr } from "../../engine/wire/ipv4.ts";
 import { TCP_HLEN, tcpAckSeq, tcpDport } from "../../engine/wire/tcp.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { idOf, type ProbePacket, RECEIVED, sourcePortOf } from "./probe-packet.ts";
 
-/** A probe as its receiver saw it. Addresses are int32 values. */
+/** A probe as its receiver saw it. The address is an int32. */
 export interface Arrival {
   readonly ns: NetNs;
   readonly saddr: number;
-  readonly daddr: number;
   readonly dport: number;
   /** No socket listens on the port. */
   readonly isRefused: boolean;
@@ -101,7 +100,7 @@ export class Arrivals {
       return;
     }
     const { ns } = skb.dev!;
-    const [saddr, daddr] = [ipSaddr(view, netOff), ipDaddr(view, netOff)];
+    const saddr = ipSaddr(view, netOff);
     const [sport, dport] = [view.getUint16(transOff), view.getUint16(transOff + 2)];
     const { drops } = this.lab.pool;
     const [dropsBefore, refusalsBefore] = [this.unexpectedDrops(), drops[DROP.NO_SOCKET]];
@@ -112,7 +111,7 @@ export class Arrivals {
     const isKept = this.unexpectedDrops() === dropsBefore;
     if (request >= 0) {
       const isRefused = drops[DROP.NO_SOCKET] > refusalsBefore;
-      this.isRight[i] = isKept && probe.passes?.({ ns, saddr, daddr, dport, isRefused }) === true;
+      this.isRight[i] = isKept && probe.passes?.({ ns, saddr, dport, isRefused }) === true;
     } else this.isRight[i] &&= isKept && saddr === probe.address && sport === probe.port;
     if (request < 0 || !isTcp) this.states[i] = this.isRight[i] ? "passed" : "unusual";
   }

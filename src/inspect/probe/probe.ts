@@ -322,12 +322,7 @@ function screenAll(lab: Lab, probes: readonly Probe[]): { open: number[]; lost: 
   // The loss of a link is random, so only the first probe can show it.
   if (plain.length < MIN_SCREENED || [...lab.segments.values()].some(({ options }) => options.loss > 0))
     return { open: all, lost: [] };
-  const states = batchesOf(plain).flatMap((batch) =>
-    screen(
-      lab,
-      batch.map((i) => probes[i]),
-    ),
-  );
+  const states = batchesOf(plain.map((i) => probes[i])).flatMap((batch) => screen(lab, batch));
   const turns = new Set(plain.flatMap((i, n) => (states[n] === "passed" ? [] : turnKey(probes[i]))));
   return {
     open: all.filter((i) => !isScreenable(probes[i]) || (turns.size > 0 && turns.has(turnKey(probes[i])))),

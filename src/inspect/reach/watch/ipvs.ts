@@ -28,6 +28,12 @@ function serviceTerms({ key: { addr, port } }: IpvsService): Term[] {
   return port === 0 ? [[address]] : ports.map((set) => [address, { field: PORT, set }]);
 }
 
+/** Returns the clients that share a template of a persistent service. */
+function templateTerm(caddr: number, netmask = -1): Term {
+  const set = isIp6(caddr) ? prefixRange(caddr, Math.min(128, netmask >>> 0)) : maskedRange(caddr, netmask);
+  return [{ field: SOURCE, set: set ?? single(caddr) }];
+}
+
 function watchScheduler(watcher: Watcher, service: IpvsService): void {
   const { sched, options } = service;
   const varies = (field: number, value: number): boolean =>
@@ -60,7 +66,7 @@ export function watchIpvs(watcher: Watcher, ns: NetNs): (skb: Skb) => void {
   const terms = services.map((service) => (service.key.fwmark === 0 ? serviceTerms(service) : []));
   const templates = existing
     .filter(({ template }) => template)
-    .map(({ caddr, dest }) => ({ caddr, service: dest?.service }));
+    .map(({ caddr, dest }) => templateTerm(caddr, dest?.service?.options.netmask));
   for (const service of services) watchScheduler(watcher, service);
   const removeNew = (): void => {
     if (conns.size === existing.length) return;
@@ -73,15 +79,7 @@ export function watchIpvs(watcher: Watcher, ns: NetNs): (skb: Skb) => void {
     for (const [i, { key }] of services.entries())
       if (key.protocol === protocol) watcher.splitAll(skb, terms[i]);
     watcher.split(skb, [{ field: SOURCE_PORT, set: single(FTP_DATA_PORT) }]);
-    for (const { caddr, service } of templates)
-      watcher.split(skb, [
-        {
-          field: SOURCE,
-          set: isIp6(caddr)
-            ? prefixRange(caddr, Math.min(128, (service?.options.netmask ?? -1) >>> 0))
-            : (maskedRange(caddr, service?.options.netmask ?? -1) ?? single(caddr)),
-        },
-      ]);
+    watcher.splitAll(skb, templates);
     watcher.attempt.cleanups.push(removeNew);
   };
 }

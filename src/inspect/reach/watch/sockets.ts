@@ -62,14 +62,13 @@ const cachedTerms = new WeakMap<Watcher, Map<NetNs, Term[][]>>();
 
 /** Splits the class by the sockets of a namespace. `data` is at the IP header. */
 export function splitByListeners(watcher: Watcher, ns: NetNs, skb: Skb): void {
-  const cache = cachedTerms.get(watcher) ?? new Map<NetNs, Term[][]>();
-  const [tcp, udp] = cache.get(ns) ?? [
+  const cache = cachedTerms.getOrInsertComputed(watcher, () => new Map());
+  const [tcp, udp] = cache.getOrInsertComputed(ns, () => [
     tcpSockets(ns)
       .filter(({ state }) => state === TCP_LISTEN)
       .map(termOf),
     udpSockets(ns).map(termOf),
-  ];
-  cachedTerms.set(watcher, cache.set(ns, [tcp, udp]));
+  ]);
   watcher.splitAll(skb, ipProtocol(skb.view, skb.data) === IPPROTO_TCP ? tcp : udp);
 }
 
