@@ -36,7 +36,7 @@ import { type Survey, search } from "./hosts/search.ts";
 import { type Cause, type Facts, markListeners } from "./listeners.ts";
 import { missedTargets } from "./missed-targets.ts";
 import { coverageNotes, ftpDataNotes, proxyNotes } from "./notes.ts";
-import type { Prober } from "./prober.ts";
+import type { Details } from "./prober.ts";
 import type { Scope } from "./query.ts";
 import { mergeRows, type Row, rangeKeys, within } from "./rows.ts";
 import { scopeOf } from "./scope.ts";
@@ -256,7 +256,7 @@ function crossedPorts(labs: readonly Lab[], { otherSourcePorts }: Scope): Ranges
 export function diffReach(
   before: Lab,
   after: Lab,
-  options: DiffOptions & WithHoles & Partial<Pick<Prober, "tellsFarEnd" | "tellsReplyEnd">>,
+  options: DiffOptions & WithHoles & Details,
   survey?: Survey,
 ): ReachDiff & { readonly holes?: readonly ChangedRow[] } {
   const scope = withOtherAddresses(scopeOf(options, [before, after]), options, [before, after]);

@@ -16,7 +16,7 @@ import { senderOf } from "../../../lab/sender.ts";
 import { inSnapshot } from "../../snapshot/in-snapshot.ts";
 import { type Entry, Sender } from "../entry.ts";
 import { type Exploration, explore, type Task } from "../explore.ts";
-import { Prober } from "../prober.ts";
+import { type Details, Prober } from "../prober.ts";
 import { boxesOf, type Scope } from "../query.ts";
 import type { ReachOptions } from "../types.ts";
 import { Watcher } from "../watch/watcher.ts";
@@ -92,7 +92,7 @@ export function search(
   lab: Lab,
   scope: Scope,
   options: Pick<ReachOptions, "from" | "open" | "onlyOpen" | "shadowed" | "onProgress"> &
-    Partial<Pick<Prober, "tellsFarEnd" | "tellsReplyEnd">> &
+    Details &
     Pick<Task, "fallbackPorts">,
   survey?: Survey,
 ): Exploration {
@@ -120,9 +120,7 @@ export function search(
       spared: shadowed ? null : spared,
       sourceCells: ruleHost === undefined ? null : sourceCellsOf(ruleHost),
     });
-    const prober = new Prober(lab, sender, dumps, watcher);
-    prober.tellsFarEnd = options.tellsFarEnd === true;
-    prober.tellsReplyEnd = options.tellsReplyEnd === true;
+    const prober = new Prober(lab, sender, dumps, watcher, options);
     const found = explore(prober, tasks, options.onProgress, urgentBoxes(scope), exactAddresses(scope));
     return [found, ...[...lab.kernels.values()].flatMap(({ notes }) => [...notes.nextHops.marks])] as const;
   });
