@@ -4,7 +4,6 @@
  */
 
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
-import { ipNumber, prefixSpan } from "../../engine/wire/ip-number.ts";
 import { openedFates } from "../../inspect/reach/opened-fates.ts";
 import {
   fateOfSource,
@@ -20,6 +19,8 @@ import {
   addressTexts,
   intersect,
   overlaps,
+  prefixRange,
+  setOf,
   single,
   sizeOf,
   subtract,
@@ -61,7 +62,7 @@ export function uncoveredBan(
   const own = fateOfSource(opened, request.source);
   if (own === undefined || !isServed(own)) return undefined;
   const [nic] = interfacesWith(before, request.source);
-  const subnet = nic === undefined ? [] : prefixSpan(ipNumber(request.source), nic.prefixLen);
+  const subnet = nic === undefined ? [] : prefixRange(request.source, nic.prefixLen);
   const drops = opened.filter(
     ({ sources, end, drop }) =>
       drop !== undefined &&
@@ -79,8 +80,6 @@ export function uncoveredBan(
     return keepsOrder(change, request.source) ? [] : sources;
   });
   // No client has the first or last address of the subnet.
-  const [lifted] = addressTexts(
-    subtract(intersect(union(freed), others), union(subnet.map((end) => [end, end]))),
-  );
+  const [lifted] = addressTexts(subtract(intersect(union(freed), others), setOf(subnet)));
   return lifted === undefined ? undefined : { harm: `it also lifts the ban of ${lifted}`, excess: "bans" };
 }

@@ -19,7 +19,8 @@ export const namedLosses = (moves: readonly Move[]): string[] => [
   ...new Set(moves.flatMap(({ changes = [] }) => changes.flatMap(({ loses = [] }) => loses))),
 ];
 
-const isPlan = (moves: readonly Move[]): boolean => moves.every(({ changes }) => changes !== undefined);
+export const isPlan = (moves: readonly Move[]): boolean =>
+  moves.every(({ changes }) => changes !== undefined);
 
 const touchesCluster = (moves: readonly Move[]): boolean =>
   stepsOf(moves).some((one) => isKind(one, "workload", "daemon"));

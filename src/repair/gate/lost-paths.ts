@@ -5,13 +5,12 @@ import { reach } from "../../inspect/reach/reach.ts";
 import type { ReachRanges } from "../../inspect/reach/types.ts";
 import { reachesSocket } from "../../inspect/reach/wording.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
-import { overlaps } from "../../lab/rules/ranges.ts";
 import { placeText } from "../../util/place-text.ts";
 import { failedTrails, hasDesign, type Move, type Note, note, remarks } from "../trial/goal.ts";
 import { type AbsentChange, lostAbsentPing, onProgress } from "./absent-access.ts";
 import { blockedPath, isGuess, rangeText } from "./correction-gate.ts";
 import { Circumstances } from "./exemptions.ts";
-import { type Exposure, setsOf } from "./exposure.ts";
+import { type Exposure, sharesTarget } from "./exposure.ts";
 import { stoppedPing } from "./pings.ts";
 import { STRANGER } from "./stand-ins.ts";
 import { isForPeers } from "./strangers.ts";
@@ -39,8 +38,7 @@ export function absentLoss(exposure: Exposure): string | undefined {
   const isShared = (loss: AbsentChange): boolean =>
     diffs
       .flatMap(({ from, changes }) => (from === loss.from ? changes : []))
-      .filter((own) => own.protocol === loss.protocol && own.before.some(reachesSocket))
-      .some((own) => setsOf(own).every((set, i) => overlaps(set, setsOf(loss)[i])));
+      .some((own) => own.before.some(reachesSocket) && sharesTarget(own, loss));
   const isCut = (change: AbsentChange): boolean =>
     change.before.some(
       (was) =>

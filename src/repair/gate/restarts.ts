@@ -14,7 +14,7 @@ import { type Effects, type Move, remarks, stepsOf } from "../trial/goal.ts";
 import { holdUpkeep } from "../trial/settle.ts";
 import { RECOVERY_S, type Trial } from "../trial/trial.ts";
 import { typedLinesOf } from "../trial/typed-lines.ts";
-import { firstChange } from "./losses.ts";
+import { firstChange, isPlan } from "./losses.ts";
 
 /** Chooses a manager, a worker, and the changed machines outside the cluster. Those that the plan changed come first. */
 function chooseMachines(trial: Trial, { members }: Deployment, changed: readonly string[]) {
@@ -86,8 +86,7 @@ export function restartCluster(
   known: readonly Fault[],
 ): Pick<Effects, "harm" | "notes"> | null {
   const steps = stepsOf(moves).filter((one) => !isKind(one, "wait", "condition"));
-  const isPlan = steps.length > 0 && moves.every(({ changes }) => changes !== undefined);
-  const deployment = isPlan ? trial.deployment() : null;
+  const deployment = steps.length > 0 && isPlan(moves) ? trial.deployment() : null;
   if (deployment === null) return null;
   const changed = [...new Set(steps.map(({ machine }) => machine))];
   const { rebooted, spared } = chooseMachines(trial, deployment, changed);

@@ -35,6 +35,7 @@ import {
   rangesOf,
   routeRange,
   SOURCE,
+  setOf,
   single,
   subtract,
   UNROUTED,
@@ -98,10 +99,7 @@ function absentHosts(before: Lab, old: NetNs, now: NetNs): TrafficSender[] {
       rangesOf([...prefixes, ...(isNamed ? [link] : [])]),
       union(routed.map(routeRange)),
     );
-    const sources = subtract(
-      named,
-      union([labAddresses(before), UNROUTED, ...link.map((end) => [end, end])]),
-    );
+    const sources = subtract(named, union([labAddresses(before), UNROUTED, setOf(link)]));
     if (sources.length === 0 || !addressesIn(now).some((one) => one.addr === addr && one.dev.name === name))
       return [];
     // It calls its neighbours directly.

@@ -11,7 +11,7 @@ import type { ReachChange, ReachOutcome, ReachRanges } from "../../inspect/reach
 import { reachesSocket } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isTunnelDevice, namespaceAt, ownerOf, underlayOf } from "../../lab/network/underlay.ts";
-import { has, isSingle, rangesOf, single, subtract } from "../../lab/rules/ranges.ts";
+import { has, isSingle, setOf, subtract } from "../../lab/rules/ranges.ts";
 import { type Move, type Refusal, refusal } from "../trial/goal.ts";
 import { type AbsentAccess, destinationsOf, machineOf, searchFrom, sourcesOf } from "./absent-access.ts";
 import { STRANGER, type StandIn } from "./stand-ins.ts";
@@ -72,7 +72,7 @@ const isPublic = ({ networks }: StandIn): boolean => !networks.some(({ isAssumed
 /** Only a tunnel's peer can send to the addresses inside it. */
 const isInTunnel = (lab: Lab, row: ReachRanges): boolean => {
   const inner = [...underlayOf(lab), ...underlayOf(lab, REMOTE6)].filter(({ dev }) => isTunnelDevice(dev));
-  return subtract(destinationsOf(row), rangesOf(inner.map(({ addr }) => single(addr)))).length === 0;
+  return subtract(destinationsOf(row), setOf(inner.map(({ addr }) => addr))).length === 0;
 };
 
 /** Finds such a port among the `gains`, or one that a cluster has left behind when it moved into a tunnel. */

@@ -10,7 +10,7 @@ import type { ReachChange, ReachOutcome } from "../../inspect/reach/types.ts";
 import { DIALLED_PORT, endText, isOpen } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceAt } from "../../lab/network/underlay.ts";
-import { has, overlaps, type Ranges } from "../../lab/rules/ranges.ts";
+import { has, type Ranges } from "../../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { listText, SHORT_LIST } from "../../util/list-text.ts";
 import { type Note, note } from "../trial/goal.ts";
@@ -24,7 +24,7 @@ import {
   isServed,
   sourceOf,
 } from "./exemptions.ts";
-import { type Exposure, setsOf } from "./exposure.ts";
+import { type Exposure, setsOf, sharesTarget } from "./exposure.ts";
 import type { Gate } from "./gate.ts";
 import { type TrafficSender, trafficSenders } from "./senders.ts";
 
@@ -153,8 +153,7 @@ export function workingTraffic(exposure: Exposure, gate: Gate): WorkingTraffic {
     namespaceAt(gate.reference, sender.query.from) !== undefined &&
     inReference
       .getOrInsertComputed(sender, () => changedTraffic(gate.reference, after, sender, facts.inner))
-      .filter((other) => other.how !== "path" && other.change.protocol === change.protocol)
-      .some((other) => setsOf(other.change).every((set, i) => overlaps(set, setsOf(change)[i])));
+      .some((other) => other.how !== "path" && sharesTarget(other.change, change));
   const all = trafficSenders(exposure)
     .flatMap((sender) =>
       changedTraffic(before, after, sender, facts.inner).map((one) => ({
