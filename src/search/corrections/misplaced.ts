@@ -63,7 +63,11 @@ const moved = (
   );
 
 /** A rule that hides `later` ones may lack a condition, unless the firewall needs it as its last. */
-function isComplete(config: Configuration, rule: RuleView, later: readonly ListedSetting[]): boolean {
+function isComplete(config: Configuration, first: ListedSetting, later: readonly ListedSetting[]): boolean {
+  const rule = first.rule!;
+  const hidden = later.filter((one) => includes(first, one));
+  // At the end of its chain, a ban would also yield to the rules that serve other clients.
+  if (hidden.length > 1 && hidden.length < later.length && screensClients(rule)) return false;
   const deniesAnyway =
     later.some((one) => isDrop(one.rule!)) ||
     hasDropPolicy(rule) ||
@@ -112,7 +116,7 @@ function shadowed(config: Configuration, setting: ListedSetting, packet: SeenPac
       isDefaultDeny(first.rule!) ||
       (tests(rule, "dport") && !maySelectClients(first.rule!)));
   if (!isNarrower && !isException && !(isGeneral && !includes(setting, first))) return [];
-  const isCertain = isException || (isNarrower && isComplete(config, first.rule!, later));
+  const isCertain = isException || (isNarrower && isComplete(config, first, later));
   const likelihood = isCertain
     ? USELESS
     : {

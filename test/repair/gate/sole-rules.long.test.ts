@@ -36,6 +36,15 @@ test("arp-race: a request that only wins a race is not repaired", () => {
   expect([fix, rejected?.[0].rule]).toEqual([null, "arp-race"]);
 });
 
+test("arp-race: a race that the fix leaves as it is does not veto it", () => {
+  const holders = ["shop", "wiki"].flatMap((name) => [
+    serving(name),
+    `${name}$ ip addr add 10.7.0.100/24 dev eth0`,
+  ]);
+  const lines = [...holders, "shop$ sysctl -qw net.ipv4.ip_default_ttl=1"];
+  expect(JSON.stringify(explained(SITE, lines, "ann", "10.7.0.100 80").fix)).toContain("ip_default_ttl=64");
+});
+
 test("other-server: a server that cannot reply keeps its forward", () => {
   const forward = (protocol: string, to: string): string =>
     `edge$ iptables -t nat -A PREROUTING -i eth0 -p ${protocol} --dport 8000 -j DNAT --to ${to}:80`;
@@ -84,21 +93,24 @@ test("lost-data: no plan restarts tasks that could swap their volumes", () => {
   expect([plan!.disruptions, plan!.rejected?.[0].rule]).toEqual([[], "lost-data"]);
 });
 
-test("disabled-ban: a ban that also holds a node does not move behind a port for everybody", () => {
-  const rules = [
-    "-i lo -j ACCEPT",
-    "-m conntrack --ctstate ESTABLISHED -j ACCEPT",
-    "-s 10.0.0.0/8 -j DROP",
-    "-p tcp --dport 22 -j ACCEPT",
-    "-s 10.2.0.12 -j ACCEPT",
-    "-s 10.2.0.50 -j ACCEPT",
-    "-p tcp --dport 23 -j DROP",
-  ];
-  const source = swarm([...rules.map((rule) => `n1$ iptables -A INPUT ${rule}`), "n1$ nc -lk 22 &"], WEB);
-  const { status, commands } = checkSource(source).plan!;
-  const repaired = createLab({ source: withPlan(source, commands) });
-  expect([status, repaired.shell("banned", "nc -zw 2 10.2.0.11 22").status]).toEqual(["verified", 1]);
-});
+test.each([[["-p tcp --dport 23 -j DROP"]], [[]]])(
+  "disabled-ban: a ban that also holds a node does not move behind a port for everybody, before %j",
+  (last) => {
+    const rules = [
+      "-i lo -j ACCEPT",
+      "-m conntrack --ctstate ESTABLISHED -j ACCEPT",
+      "-s 10.0.0.0/8 -j DROP",
+      "-p tcp --dport 22 -j ACCEPT",
+      "-s 10.2.0.12 -j ACCEPT",
+      "-s 10.2.0.50 -j ACCEPT",
+      ...last,
+    ];
+    const source = swarm([...rules.map((rule) => `n1$ iptables -A INPUT ${rule}`), "n1$ nc -lk 22 &"], WEB);
+    const { status, commands } = checkSource(source).plan!;
+    const repaired = createLab({ source: withPlan(source, commands) });
+    expect([status, repaired.shell("banned", "nc -zw 2 10.2.0.11 22").status]).toEqual(["verified", 1]);
+  },
+);
 
 test("opened-at-boot: no exception precedes a ban that a later unit appends", () => {
   const unit = `~~~text fw.service
