@@ -311,6 +311,44 @@ test("the password in a redirect and the User-Agent of a proxy get substitutes",
   expect(leaksIn(report)).toEqual([]);
 });
 
+test.each([
+  ["nc", "echo AUTH § | nc -w 1 10.9.0.1 7 | grep ^AUTH"],
+  ["nc -u", "echo AUTH § | nc -u -w 1 172.18.0.1 7 | grep ^AUTH"],
+  ["socat", "echo AUTH § | socat -T 1 - TCP:10.9.0.1:7 | grep ^AUTH"],
+  ["/dev/tcp", "exec 3<>/dev/tcp/10.9.0.1/7; echo AUTH § >&3; head -n 1 <&3 | grep ^AUTH"],
+  [
+    "nc, as HTTP",
+    "printf 'GET /?a=§ HTTP/1.0\\\\r\\\\nX-A: §\\\\r\\\\n\\\\r\\\\n' | nc -w 1 10.9.0.1 81 | grep -q 200",
+  ],
+])("what a health check sends through %s gets substitutes, and the check passes", async (_, check) => {
+  const directory = saved(
+    planted({
+      "stack.yml": `version: "3.8"
+services:
+  app:
+    image: nicolaka/netshoot
+    command: sleep 1d
+    healthcheck: { test: [CMD, bash, -c, "${check}"], interval: 3s }`,
+      "lab.md": `---
+segments: { lan: { subnet: 10.9.0.0/24 } }
+machines: { a: { lan: 10.9.0.1, docker: true } }
+---
+~~~console
+a$ socat TCP-LISTEN:7,fork PIPE & socat UDP-RECVFROM:7,fork PIPE & whoami --port 81 &
+a$ docker swarm init >/dev/null; docker stack deploy -c stack.yml s
+lab$ wait 30s
+a$ docker ps --format '{{.Status}}' | grep -c '(healthy)'
+1
+~~~`,
+    }),
+  );
+  const { status, stdout, stderr } = await inProcess(directory, words("run lab.md --captures out"));
+  expect(status, stdout + stderr).toBe(0);
+  const packets = readFileSync(join(directory, "out/run/all.pcapng"), "latin1");
+  expect(leaksIn(packets)).toEqual([]);
+  expect(packets).toMatch(/(\*{3}0 |X-A: )\*+\w/);
+});
+
 test("a site restores no value on which a result depends, and names --whole", () => {
   const commands = "a$ . ./.env; echo $B\nneeded\na$ word=$(cat word.txt)";
   const files = planted({ ".env": "A=§\nB=needed\nC=§\n", "word.txt": "§", "lab.md": labFile("", commands) });

@@ -38,22 +38,43 @@ function mapWords(head: string, replace: (word: string) => string): string {
   });
 }
 
-/** Returns a message as it is sent. A real peer needs the originals. `isOwnBody` says that no client has supplied the body. */
-export function withSubstitutes({ keys }: Kernel, message: string, isOwnBody = false): string {
+/** Returns the function that gives a word its form on the wire, or null if none changes. A real peer needs the originals. */
+function substituterOf({ keys }: Kernel): ((word: string) => string) | null {
   const { publicText } = keys.substitutes;
-  if (publicText === null || keys.hasRealPeers) return message;
+  if (publicText === null || keys.hasRealPeers) return null;
   const { texts } = keys;
-  const onWire = (word: string): string => {
+  return (word) => {
     if (texts.clear.has(word) || parseIp(splitHostPort(word)[0]) !== null) return word;
     if (!publicText.includes(word)) return texts.onWire(word);
     texts.clear.add(word);
     return word;
   };
+}
+
+/** Returns a message as it is sent. `isOwnBody` says that no client has supplied the body. */
+export function withSubstitutes(kernel: Kernel, message: string, isOwnBody = false): string {
+  const onWire = substituterOf(kernel);
+  if (onWire === null) return message;
   return message.replace(
     /^(.*?\r\n\r\n)(.*)$/s,
     (_, head: string, body: string) =>
       mapWords(head, onWire) + (isOwnBody && FORM.test(head) ? body.replace(WORD, onWire) : body),
   );
+}
+
+/** Returns text of any protocol as it is sent. Each word may be a credential, unless the text starts with the head of a request. */
+export function rawWithSubstitutes(kernel: Kernel, text: string): string {
+  const onWire = substituterOf(kernel);
+  if (onWire === null) return text;
+  const [head] = /^\S+ \S+ HTTP\/.*?(?:\n\r?\n|$)/s.exec(text) ?? [""];
+  return mapWords(head, onWire) + text.slice(head.length).replace(WORD, onWire);
+}
+
+/** Returns such text as its sender wrote it. With `mayRelay`, the receiver can pass its words on unchanged. */
+export function rawWithOriginals({ keys }: Kernel, text: string, mayRelay: boolean): string {
+  if (keys.substitutes.publicText === null) return text;
+  if (mayRelay) for (const [word] of text.matchAll(WORD)) keys.texts.clear.add(word);
+  return text.replace(SUBSTITUTE, (word) => keys.texts.original(word));
 }
 
 /** Returns a head as its sender wrote it. */

@@ -1,8 +1,6 @@
-/** What curl and wget share: how they send a request, and whether they keep a body. A lab's files and pipes are strings in memory. */
+/** What curl and wget share: whether they keep a body. A lab's files and pipes are strings in memory. */
 
-import { asciiBytes } from "../../host/ascii.ts";
 import type { BodyKeeper } from "../../host/http/client.ts";
-import { withSubstitutes } from "../../host/http/private-words.ts";
 import { NotModelledError } from "../../util/errors.ts";
 import { MAX_TEXT } from "../command/limits.ts";
 import type { ToolContext } from "../command/tool.ts";
@@ -34,13 +32,4 @@ export function keeperOf(
       );
     },
   };
-}
-
-/** Returns a request as it is sent. That of a health check or of a container's own command may hold the user's credentials. */
-export function requestBytes(request: string, { process, ns, files, machine }: ToolContext): Uint8Array {
-  let first = process;
-  while (first.parent !== null) first = first.parent;
-  // `docker exec` starts from a shell of the machine.
-  const isOwn = files.fileSystem !== machine.files && first.ns === ns;
-  return asciiBytes(isOwn ? withSubstitutes(ns.kernel, request, true) : request);
 }

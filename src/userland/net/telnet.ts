@@ -6,23 +6,24 @@ import { ResolveError, resolveHost } from "../../host/dns/resolver.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { closeSocket, connectTcp, readableTcp, recvTcp, sendTcp } from "../../host/socket.ts";
 import { NotModelledError, SysError, strerror } from "../../util/errors.ts";
-import { byteText, utf8Encode } from "../../util/utf8.ts";
+import { inputBytes, receivedText } from "../command/own-text.ts";
 import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
 
 const TELNET_PORT = 23;
 const CLOSED = "Connection closed by foreign host.\n";
 
 /** Relays data until the peer or the piped input closes. Newlines are sent as CRLF. */
-function* relay(sk: TcpSock, { input, print }: ToolContext): Coroutine<void> {
+function* relay(sk: TcpSock, context: ToolContext): Coroutine<void> {
+  const { input, print } = context;
   for (;;) {
     const text = input === undefined || input.readable === null ? "" : input.available();
     if (text === null) return;
-    if (text !== "") yield* sendTcp(sk, utf8Encode(text.replace(/\r?\n/g, "\r\n")));
+    if (text !== "") yield* sendTcp(sk, inputBytes(text.replace(/\r?\n/g, "\r\n"), context));
     else if (!readableTcp(sk)) yield { queues: input?.readable == null ? [sk.wq] : [input.readable, sk.wq] };
     if (!readableTcp(sk)) continue;
     const data = yield* recvTcp(sk);
     if (data.length === 0) return;
-    print(byteText(data));
+    print(receivedText(data, context));
   }
 }
 

@@ -14,8 +14,9 @@ import {
 import { type Coroutine, sleep, work } from "../../../host/process.ts";
 import { sendTcp } from "../../../host/socket.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
+import { requestBytes } from "../../command/own-text.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
-import { keeperOf, requestBytes } from "../download.ts";
+import { keeperOf } from "../download.ts";
 import { type CurlArgs, parseCurl } from "./args.ts";
 import { Connections, CurlError, millis } from "./connections.ts";
 import { CookieJar } from "./cookies.ts";

@@ -25,7 +25,8 @@ import {
   shutdownTcp,
 } from "../../../host/socket.ts";
 import { SysError, strerror, UsageError, withSysError } from "../../../util/errors.ts";
-import { byteText, utf8Encode } from "../../../util/utf8.ts";
+import { utf8Encode } from "../../../util/utf8.ts";
+import { inputBytes, receivedText } from "../../command/own-text.ts";
 import type { StandardInput, Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { type NcArgs, parseNc } from "./nc-args.ts";
 
@@ -131,7 +132,7 @@ export function* pump(args: NcArgs, sk: TcpSock, context: ToolContext): Coroutin
     for (; budget.left > 0; budget.left--) {
       const data = yield* recvTcp(sk, 65536, args.waitSec > 0 ? args.waitSec * SEC : undefined);
       if (data === null || data.length === 0) return;
-      context.print(byteText(data));
+      context.print(receivedText(data, context));
     }
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
@@ -153,7 +154,8 @@ export function* pumpInput(
   let hasEnded = false;
   for (let text = input.available(); text !== null; text = input.available()) {
     const isReadable = !hasEnded && readableTcp(sk);
-    if (text !== "") yield* sendTcp(sk, utf8Encode(args.crlf ? text.replace(/\r?\n/g, "\r\n") : text));
+    if (text !== "")
+      yield* sendTcp(sk, sentBytes(args.crlf ? text.replace(/\r?\n/g, "\r\n") : text, args, context));
     else if (!isReadable) {
       const queues = hasEnded ? [input.readable!] : [input.readable!, sk.wq];
       if ((yield waits(args, queues)) === "timeout") return false;
@@ -162,11 +164,15 @@ export function* pumpInput(
     const data = yield* recvTcp(sk, 65536);
     hasEnded = data.length === 0;
     if (hasEnded && args.listen) return false;
-    context.print(byteText(data));
+    context.print(receivedText(data, context));
     if (!hasEnded && --budget.left === 0) return false;
   }
   return !hasEnded;
 }
+
+/** A server's reply may be a page for a client that reads no substitutes. */
+const sentBytes = (text: string, { listen }: NcArgs, context: ToolContext): Uint8Array =>
+  listen ? utf8Encode(text) : inputBytes(text, context);
 
 /** Returns standard input. Without a pipe, all of it is available at once. */
 function inputOf({ noStdin }: NcArgs, context: ToolContext): StandardInput {
@@ -236,11 +242,11 @@ function* pumpDatagrams(args: NcArgs, sk: UdpSock, context: ToolContext): Corout
   const input = inputOf(args, context);
   for (let text = input.available(); text !== null; text = input.available()) {
     if (text !== "") {
-      sk.send(utf8Encode(text));
+      sk.send(sentBytes(text, args, context));
       continue;
     }
     const datagram = sk.receive();
-    if (datagram !== null) context.print(byteText(datagram.data));
+    if (datagram !== null) context.print(receivedText(datagram.data, context));
     else if ((yield waits(args, [input.readable!, sk.wq])) === "timeout") return;
   }
   // UDP cannot signal end of input, so with -q nc just exits after the delay and ignores further datagrams.
@@ -251,7 +257,7 @@ function* pumpDatagrams(args: NcArgs, sk: UdpSock, context: ToolContext): Corout
   for (;;) {
     const datagram = yield* recvUdp(sk, args.waitSec > 0 ? args.waitSec * SEC : undefined);
     if (datagram === null) return;
-    context.print(byteText(datagram.data));
+    context.print(receivedText(datagram.data, context));
   }
 }
 
@@ -278,11 +284,11 @@ function* listenUdp(args: NcArgs, context: ToolContext): Coroutine<void> {
   const timeoutNs = args.waitSec > 0 ? args.waitSec * SEC : undefined;
   let first = yield* recvUdp(sk, timeoutNs);
   for (; args.keep && first !== null; first = yield* recvUdp(sk, timeoutNs))
-    context.print(byteText(first.data));
+    context.print(receivedText(first.data, context));
   if (first !== null) {
     connectToPeer(sk, first.saddr, first.sport);
     log(args, context, `Connection received on ${formatSocketIp(sk, first.saddr)} ${first.sport}\n`);
-    context.print(byteText(first.data));
+    context.print(receivedText(first.data, context));
     yield* pumpDatagrams(args, sk, context);
   }
   closeSocket(context.process, sk);

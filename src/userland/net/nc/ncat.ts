@@ -11,8 +11,9 @@ import { literalOf } from "../../../host/host-text.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { acceptTcp, closeSocket, connectTcp, listenTcp, sendTcp } from "../../../host/socket.ts";
 import { NotModelledError, SysError, strerror, UsageError, unlessSysError } from "../../../util/errors.ts";
-import { byteText, utf8Encode } from "../../../util/utf8.ts";
+import { utf8Encode } from "../../../util/utf8.ts";
 import { readOptions } from "../../command/options.ts";
+import { receivedText } from "../../command/own-text.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { destinations, listenAddress, pump, pumpInput, runNc } from "./nc.ts";
 import { type NcArgs, parseNc } from "./nc-args.ts";
@@ -112,7 +113,7 @@ function* execOn(sk: TcpSock, command: readonly string[], context: ToolContext):
     const data = unlessSysError(() => tcpRecvmsg(sk, 65536));
     // A reset ends the input.
     if (data === undefined) return null;
-    return data === null ? "" : byteText(data) || null;
+    return data === null ? "" : receivedText(data, context) || null;
   };
   yield* context.exec(["env", ...variables, ...command], context.ns, undefined, {
     input: { readable: sk.wq, take, closeRead: () => {} },

@@ -8,6 +8,7 @@ import type { Files } from "../../../host/fs/file-system.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { readableTcp, sendTcp, shutdownTcp } from "../../../host/socket.ts";
 import { byteText, utf8Encode } from "../../../util/utf8.ts";
+import { inputBytes, receivedText } from "../../command/own-text.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import type { Address } from "./address.ts";
 
@@ -31,6 +32,8 @@ export interface Endpoint {
 
 export class Stdio implements Endpoint {
   readonly call = "write(1, ...)";
+  /** A server's reply may be a page for a client that reads no substitutes. */
+  isForClient = false;
   private readonly context: ToolContext;
   /** Input that did not fit into the last block. */
   private kept: string;
@@ -52,12 +55,12 @@ export class Stdio implements Endpoint {
     }
     const block = this.kept.slice(0, max);
     this.kept = this.kept.slice(max);
-    return utf8Encode(block);
+    return this.isForClient ? utf8Encode(block) : inputBytes(block, this.context);
   }
 
   // biome-ignore lint/correctness/useYield: it never waits
   *write(data: Uint8Array): Coroutine<void> {
-    this.context.print(byteText(data));
+    this.context.print(receivedText(data, this.context));
   }
 }
 

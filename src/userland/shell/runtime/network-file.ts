@@ -5,7 +5,7 @@ import { ResolveError, resolveHost } from "../../../host/dns/resolver.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { closeSocket, connectTcp, openUdp, recvTcp, recvUdp, sendTcp } from "../../../host/socket.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
-import { byteText, utf8Encode } from "../../../util/utf8.ts";
+import { inputBytes, receivedText, type Sender } from "../../command/own-text.ts";
 import { Pipe } from "./pipe.ts";
 import { Input, type Sink } from "./streams.ts";
 
@@ -29,6 +29,7 @@ export const isNetworkFile = (name: string): boolean => NAME.test(name);
 /** The part of a shell that opens a connection. */
 interface Shell {
   readonly process: Process;
+  readonly context: Pick<Sender, "files">;
   fork(program: () => Coroutine<number>): { readonly process: Process };
   /** The prefix of the shell's error messages. */
   prefix(): string;
@@ -45,12 +46,13 @@ interface Transport {
 
 function* connect(shell: Shell, protocol: string, addr: number, port: number): Coroutine<Transport> {
   const { process } = shell;
+  const sender = { process, files: shell.context.files };
   if (protocol === "tcp") {
     const sk = yield* connectTcp(process, addr, port);
     return {
-      send: (text) => sendTcp(sk, utf8Encode(text)),
+      send: (text) => sendTcp(sk, inputBytes(text, sender)),
       *receive() {
-        return byteText(yield* recvTcp(sk));
+        return receivedText(yield* recvTcp(sk), sender);
       },
       resetOnClose() {
         sk.lingerReset = true;
@@ -67,11 +69,11 @@ function* connect(shell: Shell, protocol: string, addr: number, port: number): C
   }
   return {
     *send(text) {
-      sk.send(utf8Encode(text));
+      sk.send(inputBytes(text, sender));
       yield { timeoutNs: 0 };
     },
     *receive() {
-      return byteText((yield* recvUdp(sk)).data);
+      return receivedText((yield* recvUdp(sk)).data, sender);
     },
     close: () => closeSocket(process, sk),
   };
