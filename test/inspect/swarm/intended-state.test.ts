@@ -19,7 +19,11 @@ import {
 } from "../../../src/inspect/swarm/intent/intent.ts";
 import { endpointText, overlaysOf } from "../../../src/inspect/swarm/intent/overlays.ts";
 import { checkOffer, checkRealServers, offersOf } from "../../../src/inspect/swarm/intent/real-servers.ts";
-import { resolverPorts, resolverRulesFault } from "../../../src/inspect/swarm/intent/sandbox-rules.ts";
+import {
+  balancerRulesFault,
+  resolverPorts,
+  resolverRulesFault,
+} from "../../../src/inspect/swarm/intent/sandbox-rules.ts";
 import { dockerdOf } from "../../../src/swarm/dockerd/dockerd.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { hostOf, ip } from "../../support/labs.ts";
@@ -295,6 +299,13 @@ test("only a query that misses the embedded DNS server needs its rules", () => {
     "dns",
   ]);
   expect(query("127.0.0.11:53", hostOf(lab, "n2"))).toBeUndefined();
+});
+
+test("the fix for a namespace without the table creates no built-in chain", () => {
+  const found = balancerRulesFault(lab, { ...app.balancers[0].endpoint, ns: app.overlay.parts[0].ns });
+  expect(found!.remedies[0].steps.map(({ line }) => line)).toEqual([
+    expect.stringContaining("-I POSTROUTING"),
+  ]);
 });
 
 const SOCKETS = [

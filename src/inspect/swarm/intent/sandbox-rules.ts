@@ -7,15 +7,15 @@ import { IPPROTO_TCP } from "../../../engine/wire/ipv4.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { realListenersOf } from "../../../lab/listeners.ts";
 import { placeOf } from "../../../lab/network/underlay.ts";
-import { type RuleView, specText } from "../../../lab/rules/view.ts";
+import { specText } from "../../../lab/rules/view.ts";
 import { CONVENTIONS } from "../../../lab/swarm/conventions.ts";
 import { addRedirectRules, programFwMark, setupResolverRules } from "../../../swarm/network/sandbox-rules.ts";
 import { tcpSockets, udpSockets } from "../../../userland/net/socket-table.ts";
 import { type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
-import { restoration } from "../../fix/remedy.ts";
+import { distinctSteps, restoration } from "../../fix/remedy.ts";
 import { copy, newChain } from "../../fix/rule-edits.ts";
-import { chainsOf, chainText, keysIn, missingRules, writtenAfresh } from "../../state/missing-rules.ts";
+import { chainText, missingRules, placementOf, writtenAfresh } from "../../state/missing-rules.ts";
 import type { CauseCode } from "../../types.ts";
 import { dockerRestart } from "../state.ts";
 import type { ServicePort } from "./intent.ts";
@@ -23,15 +23,18 @@ import type { Endpoint } from "./overlays.ts";
 
 /** Returns the fault if `ns` lacks rules of `write`. Those that only drop or mark are not compared. */
 function lostRulesFault(lab: Lab, ns: NetNs, code: CauseCode, write: (fresh: NetNs) => void): Fault | null {
-  const lost: RuleView[] = missingRules(ns, writtenAfresh(write), 4)
-    .map(({ rule }) => rule)
-    .filter(({ action }) => action !== "DROP" && action !== "MARK");
+  const missing = missingRules(ns, writtenAfresh(write), 4).filter(
+    ({ rule: { action } }) => action !== "DROP" && action !== "MARK",
+  );
+  const lost = missing.map(({ rule }) => rule);
   if (lost.length === 0) return null;
   const [first] = lost;
   const machine = ns.kernel.name;
-  const chains = new Map(lost.flatMap((rule) => chainsOf(rule).map((name) => [name, rule] as const)));
+  const creations = missing
+    .map(placementOf)
+    .flatMap(({ rule, newChains }) => newChains.flatMap((name) => newChain(rule, name)));
   const edits = [
-    ...[...chains].flatMap(([name, rule]) => (keysIn(rule, name) ? [] : [newChain(rule, name)])),
+    distinctSteps(creations),
     // The first position overrides a rule that was changed.
     ...lost.map((rule) => copy(rule, 0)),
   ];
