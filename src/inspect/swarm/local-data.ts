@@ -79,7 +79,7 @@ export function dataPlaces({ replica }: SwarmState, service: ServiceObject): Dat
     hostname: replica.nodes.get(group[0].nodeId)!.hostname,
     tasks: group.length,
     sources,
-    slots: isPerSlot ? group.map(({ slot }) => slot).sort() : [],
+    slots: isPerSlot ? group.map(({ slot }) => slot).sort((a, b) => a - b) : [],
   }));
 }
 
