@@ -10,8 +10,8 @@ import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { calledServices, waitsForNode } from "../causes/kernel-module.ts";
 import type { Failure } from "../failure/failure.ts";
 import type { ModuleNeed } from "../failure/orchestrator.ts";
-import { CONVERGE_S, disruptive, step, wait } from "../fix/remedy.ts";
-import { restartEffect } from "./state.ts";
+import { CONVERGE_S, disruptive, wait } from "../fix/remedy.ts";
+import { restartEffect, restartStep } from "./state.ts";
 
 const isBalancer = (netns: string): boolean => /^(?:ingress_sbox$|lb[-_])/.test(netns);
 
@@ -74,7 +74,7 @@ export function swarmModuleNeeds(lab: Lab, node: ClusterNode, nodes: readonly Cl
   const { name } = node;
   const restart = disruptive(
     restartEffect(name),
-    step("daemon", name, "docker", "systemctl restart docker"),
+    restartStep(lab, name),
     dumpOf(lab, name) === undefined ? wait(2 * CONVERGE_S) : [],
   );
   const isClosed = ({ request: { fate } }: Failure): boolean =>
