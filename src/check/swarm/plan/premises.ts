@@ -17,12 +17,13 @@ import {
   mustStop,
   ON_COURSE,
   replicasBinding,
+  requestsOn,
 } from "../../../inspect/swarm/recreate-overlay.ts";
-import { containersOn, type SwarmState } from "../../../inspect/swarm/state.ts";
+import type { SwarmState } from "../../../inspect/swarm/state.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { VXLAN_ID_LIST } from "../../../swarm/api/network-extras.ts";
 import type { NetworkObject, ServiceObject } from "../../../swarm/api/objects.ts";
-import { dockerdOf, isTaskContainer } from "../../../swarm/dockerd/dockerd.ts";
+import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import type { Change, Member } from "../../deployment/deployment.ts";
 import type { Facts, Premises } from "../../deployment/facts.ts";
 import { SWARM_ITSELF } from "./contents.ts";
@@ -324,17 +325,11 @@ function containerFacts(swarm: SwarmState, machine: string, touched: readonly Ne
     list("$(docker network ls -f driver=overlay --format '{{.Name}}')", "-f"),
     ...(names.length === 0 ? [] : [list(command(...names), "-a -f")]),
   ];
-  const lines = containersOn(swarm.lab, machine)
-    .filter((one) => !isTaskContainer(one))
-    .flatMap(({ name, requests, state }) =>
-      overlaysOf(swarm)
-        .filter(
-          (network) =>
-            (state === "running" || touched.includes(network)) &&
-            requests.some(({ target, networkId }) => target === network.name || networkId === network.id),
-        )
-        .map((network) => `the container ${name} on ${network.name}`),
-    );
+  const lines = overlaysOf(swarm).flatMap((network) =>
+    requestsOn(swarm.lab, machine, network)
+      .filter(({ state }) => state === "running" || touched.includes(network))
+      .map(({ name }) => `the container ${name} on ${network.name}`),
+  );
   return neverGrowing(same(queries.join("; "), lines, "sort -u"));
 }
 
