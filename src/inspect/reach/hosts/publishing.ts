@@ -8,8 +8,20 @@ import { iptAppend, iptInsert } from "../../../engine/ctl/iptables.ts";
 import { nftAddChain, nftTransaction } from "../../../engine/ctl/nft.ts";
 import { routeAdd } from "../../../engine/ctl/route.ts";
 import type { NftVerdictName } from "../../../engine/netfilter/nft/nft-rule.ts";
-import { type NftRule, type NftTable, nftOf } from "../../../engine/netfilter/nft/nft-table.ts";
-import { type Rule, type Table, type TableName, tableKey, xtOf } from "../../../engine/netfilter/x-tables.ts";
+import {
+  type NftChain,
+  type NftRule,
+  type NftTable,
+  nftOf,
+} from "../../../engine/netfilter/nft/nft-table.ts";
+import {
+  type Chain,
+  type Rule,
+  type Table,
+  type TableName,
+  tableKey,
+  xtOf,
+} from "../../../engine/netfilter/x-tables.ts";
 import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import {
   familyOfNumber,
@@ -27,7 +39,6 @@ import {
   ofFamilies,
   overlaps,
   PORT,
-  type Ranges,
   setOf,
   subtract,
   UNROUTED,
@@ -35,10 +46,9 @@ import {
 import { conditionsOf } from "../../../lab/rules/tuple-conditions.ts";
 import { CT_ORIGINAL } from "../packet-class.ts";
 import { termsOf } from "../watch/matches.ts";
-import { programOf } from "../watch/nftables.ts";
 import { ownAddresses } from "../watch/routes.ts";
 import { PRIVATE } from "./surface.ts";
-import { exprDestinations, ruleDestinations } from "./translated.ts";
+import { destinationsOf, rulesBehind } from "./translated.ts";
 
 const familyName = (family: IpFamily) => (family === 6 ? "ip6" : "ip");
 
@@ -49,36 +59,14 @@ const xtTable = (host: NetNs, name: TableName, family: IpFamily): Table | undefi
 const nftTable = (host: NetNs, name: TableName, family: IpFamily): NftTable | undefined =>
   nftOf(host).tables.find((table) => table.name === name && table.family === familyName(family));
 
-/** Reports whether the rules filter the engine's published ports, but do not say which those are. */
-export function lacksPublishedPorts(
-  host: NetNs,
-  family: IpFamily,
-  { userChain, natChain }: Publishing,
-): boolean {
-  const hasChain = (table: TableName, name: string): boolean =>
-    (xtTable(host, table, family)?.chain(name) ?? nftTable(host, table, family)?.chain(name)) !== undefined;
-  return hasChain("filter", userChain) && !hasChain("nat", natChain);
-}
+/** Returns the chains of both backends that have a name. */
+const chainsNamed = (host: NetNs, family: IpFamily, table: TableName, name: string): (Chain | NftChain)[] =>
+  [xtTable(host, table, family), nftTable(host, table, family)].flatMap((one) => one?.chain(name) ?? []);
 
-/** Returns the destinations that the rules of the user's chain, and of the chains behind it, name. */
-function namedDestinations(host: NetNs, family: IpFamily, userChain: string): Ranges[] {
-  const found: Ranges[] = [];
-  const names = new Set([userChain]);
-  for (const name of names) {
-    for (const rule of xtTable(host, "filter", family)?.chain(name)?.rules ?? []) {
-      if (rule.spec.target?.name === "chain") names.add(rule.spec.target.chain);
-      found.push(...ruleDestinations(rule));
-    }
-    const chain = nftTable(host, "filter", family)?.chain(name);
-    if (chain === undefined) continue;
-    for (const [i, exprs] of programOf(chain, family).entries())
-      for (const [n, expr] of exprs.entries()) {
-        if (expr.chain !== null) names.add(expr.chain.name);
-        found.push(exprDestinations(chain.table, expr, chain.rules[i].statements[n]));
-      }
-  }
-  return found;
-}
+/** Reports whether the rules filter the engine's published ports, but do not say which those are. */
+export const lacksPublishedPorts = (host: NetNs, family: IpFamily, engine: Publishing): boolean =>
+  chainsNamed(host, family, "filter", engine.userChain).length > 0 &&
+  chainsNamed(host, family, "nat", engine.natChain).length === 0;
 
 export interface Container {
   readonly address: IpNumber;
@@ -89,7 +77,8 @@ export interface Container {
 export function possibleContainers(host: NetNs, family: IpFamily, engine: Publishing): Container[] {
   const usable = subtract(subtract(ofFamilies(PRIVATE, family), UNROUTED), setOf(ownAddresses(host)));
   const typical = engine.typicalAddresses[family].map((text) => parseIpNumber(text)!);
-  const named = namedDestinations(host, family, engine.userChain)
+  const named = rulesBehind(host, chainsNamed(host, family, "filter", engine.userChain))
+    .flatMap(destinationsOf)
     .filter((set) => !typical.some((address) => has(set, address)))
     .flatMap((set) => intersect(set, usable).slice(0, 1));
   const devices = host.devices();

@@ -76,7 +76,7 @@ interface AddressTest {
 }
 
 /** Returns the tests of `-s` and `-d`. */
-export function headerAddresses({ ip }: ipt.RuleSpec): AddressTest[] {
+function headerAddresses({ ip }: ipt.RuleSpec): AddressTest[] {
   return (
     [
       [ip.src, ip.srcMask, ip.hosts6?.src, ipt.IPT_INV_SRCIP],
