@@ -15,8 +15,6 @@ export interface Arrival {
   readonly ns: NetNs;
   readonly saddr: number;
   readonly dport: number;
-  /** No socket listens on the port. */
-  readonly isRefused: boolean;
 }
 
 export interface WatchedProbe extends ProbePacket {
@@ -102,17 +100,14 @@ export class Arrivals {
     const { ns } = skb.dev!;
     const saddr = ipSaddr(view, netOff);
     const [sport, dport] = [view.getUint16(transOff), view.getUint16(transOff + 2)];
-    const { drops } = this.lab.pool;
-    const [dropsBefore, refusalsBefore] = [this.unexpectedDrops(), drops[DROP.NO_SOCKET]];
+    const dropsBefore = this.unexpectedDrops();
     // The reply to a local client can arrive before `rcv` returns.
     if (request >= 0) this.states[i] = "awaits-reply";
     receiver.rcv(skb);
     const probe = this.probes[i];
     const isKept = this.unexpectedDrops() === dropsBefore;
-    if (request >= 0) {
-      const isRefused = drops[DROP.NO_SOCKET] > refusalsBefore;
-      this.isRight[i] = isKept && probe.passes?.({ ns, saddr, dport, isRefused }) === true;
-    } else this.isRight[i] &&= isKept && saddr === probe.address && sport === probe.port;
+    if (request >= 0) this.isRight[i] = isKept && probe.passes?.({ ns, saddr, dport }) === true;
+    else this.isRight[i] &&= isKept && saddr === probe.address && sport === probe.port;
     if (request < 0 || !isTcp) this.states[i] = this.isRight[i] ? "passed" : "unusual";
   }
 }

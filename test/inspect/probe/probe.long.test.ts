@@ -37,8 +37,7 @@ function probeIn(lab: Lab, fields: Partial<Probe> = {}): Probe {
     address: ip("10.2.0.20"),
     proto: IPPROTO_TCP,
     port: 80,
-    passes: ({ ns, saddr, dport, isRefused }) =>
-      ns === hostOf(lab, "b") && saddr === ip("10.1.0.10") && dport === 80 && isRefused,
+    passes: ({ ns, saddr, dport }) => ns === hostOf(lab, "b") && saddr === ip("10.1.0.10") && dport === 80,
     ...fields,
   };
   return probe.proto === IPPROTO_TCP
@@ -53,7 +52,7 @@ const textOf = (loss: ProbeLoss | null): string | null =>
 test.each<[string, Partial<Probe>, Screened, string | null]>([
   ["a$ true", {}, "passed", null],
   ["a$ true", FULL, "passed", null],
-  [serve("b"), {}, "unclear", null],
+  [serve("b"), {}, "passed", null],
   [MASQUERADE, UDP, "unclear", null],
   [DROP, UDP, "lost", "request NETFILTER_DROP at b: firewall on b"],
   ["a$ iptables -A INPUT -j DROP", {}, "lost", "reply NETFILTER_DROP at a: firewall on a"],
