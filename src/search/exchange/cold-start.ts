@@ -12,7 +12,6 @@ import type { Lab } from "../../lab/lab.ts";
 import { namespacesOf } from "../../lab/network/underlay.ts";
 import { withLinks } from "./conditions.ts";
 import { inKernel, socketsIn } from "./exchange.ts";
-import { SHORTEST_MAPPING_SEC } from "./testbed.ts";
 
 /** Handshakes that cross are repeated after 5 s. */
 const HANDSHAKES_SEC = 12;
@@ -20,6 +19,8 @@ const HANDSHAKES_SEC = 12;
 const AUTOCONF_SEC = 4;
 /** An exchange gives up within this time, so the next keepalive cannot save it. */
 const BEFORE_KEEPALIVE_SEC = 10;
+/** No usual NAT mapping is shorter, so a keepalive of this interval always holds one. */
+export const SHORTEST_MAPPING_SEC = 30;
 /** Outlasts every usual mapping except TCP's, so a program that holds a path open sends within it. */
 export const LONGEST_MAPPING_SEC = 630;
 
@@ -29,6 +30,13 @@ const callingPeers = (lab: Lab): WgPeer[] =>
   );
 
 const sendKeepalive = (peer: WgPeer): void => void inKernel(peer.wg.dev.ns, () => peer.sendKeepalive());
+
+/** Sends the next keepalives of all tunnels now, except those with a longer interval than `longestSec`. */
+export function sendKeepalives(lab: Lab, isPeerInDoubt: boolean, longestSec = Infinity): void {
+  for (const peer of callingPeers(lab)) if (peer.keepaliveSec <= longestSec) sendKeepalive(peer);
+  for (const end of namespacesOf(lab).flatMap(ipsecEndsOf))
+    if (end.tunnel.keepaliveSec <= longestSec) inKernel(end.ns, () => end.sendKeepalives(isPeerInDoubt));
+}
 
 /** Makes all kernels and tunnels forget what they have learned. Seconds pass. */
 export function forgetAll(lab: Lab): void {
@@ -85,7 +93,6 @@ export const restNs = (lab: Lab): number => Math.max(HANDSHAKES_SEC, silenceSec(
 /** Lets the lab run until shortly before the next of its rare keepalives. */
 export function awaitSilence(lab: Lab): void {
   if (silenceSec(lab) === 0) return;
-  callingPeers(lab).forEach(sendKeepalive);
-  for (const end of namespacesOf(lab).flatMap(ipsecEndsOf)) inKernel(end.ns, () => end.sendKeepalives(false));
+  sendKeepalives(lab, false);
   lab.wait(silenceSec(lab) * SEC);
 }
