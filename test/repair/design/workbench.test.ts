@@ -3,9 +3,12 @@ import { expect, test } from "vitest";
 import type { Flow } from "../../../src/check/deployment/deployment.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { step, sysctl } from "../../../src/inspect/fix/remedy.ts";
+import type { Need } from "../../../src/repair/design/needs.ts";
+import { meet } from "../../../src/repair/design/repairs.ts";
 import { type Position, positionsOf } from "../../../src/repair/design/sites.ts";
 import { Workbench } from "../../../src/repair/design/workbench.ts";
 import { hostOf, ip } from "../../support/labs.ts";
+import { faultNamed } from "../moves.ts";
 import {
   A,
   addressNoteFor,
@@ -248,6 +251,16 @@ test.each<[string, Setup, Flow, RegExp]>([
   const [{ code, changes, opens }, ...more] = opened(setup, [flow]).repairs;
   expect(`${code} ${changeLines(changes[0])[1]}`).toMatch(expected);
   expect([opens, more]).toEqual([undefined, []]);
+});
+
+test("equal remedies are joined only within one namespace", () => {
+  const [setting] = sysctl("a", "net.ipv4.ip_forward", 1);
+  const needs = [null, "/run/netns/x", null].map((netns): Need => {
+    const remedy = { steps: [{ ...setting, netns }] };
+    return { kind: "remedy", flow: TO_A, machine: "a", fault: faultNamed("fault"), remedy };
+  });
+  const [{ steps }] = meet(start({}).lab, needs);
+  expect(steps.map(({ netns }) => netns)).toEqual([null, "/run/netns/x"]);
 });
 
 const unreachable = ({ from, to, address }: Flow): [Flow, string] => [
