@@ -150,6 +150,7 @@ test.each<[string, Case, string[]]>([
     [MOVED, "mtu isp: Overlay packets of 1500 bytes exceed the MTU 1499 of the WAN [Fit]"],
   ],
   ["larger headers", { moved: "b", fits: true }, ["node-address x: Wrong: b [Move,Fit]"]],
+  ["packets that fit already", { fits: true }, []],
   [
     "wrong MTUs of interfaces",
     { corrected: ["app", "db"], mtu: 1400, fits: true, hasMoves: false },
