@@ -11,7 +11,7 @@ import { isStackText, readStack } from "../../generate/stack/read.ts";
 import { loadWithGivenKeys } from "../../lab/file/given-keys.ts";
 import { type Doubt, formatCaveats, judge, skipped } from "../../lab/verdict.ts";
 import { printNote } from "../../questions/output.ts";
-import { settledRun } from "../../repair/trial/settle.ts";
+import { settledTrial } from "../../repair/gate/baseline.ts";
 import { aligned } from "../../util/aligned.ts";
 import { ScenarioError, UsageError } from "../../util/errors.ts";
 import { FileError, withFileErrors } from "../../util/file-error.ts";
@@ -56,7 +56,7 @@ function readSources(
 function proxyDoubts(file: string, text: string): Doubt[] {
   const { readImport, readAdjacent } = labReaders(file);
   try {
-    const { machines } = settledRun(loadWithGivenKeys(file, text, null, readImport, readAdjacent)).live.lab;
+    const { machines } = settledTrial(loadWithGivenKeys(file, text, null, readImport, readAdjacent)).lab;
     return [...machines.values()].flatMap((machine) => [...machine.proxyDoubts.values()]);
   } catch (error) {
     if (!(error instanceof ScenarioError || error instanceof UsageError)) throw error;

@@ -3,8 +3,6 @@
 import { awaitWorkloads } from "../../check/verdict/check-lab.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { experimentWait, WaitBudget } from "../../lab/experiment-wait.ts";
-import type { LoadedLabFile } from "../../lab/file/load.ts";
-import { LabFileRun } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 
 /** The time in which a server that the last command put in the background opens its socket. */
@@ -33,13 +31,4 @@ export function settle(lab: Lab, keepsUpdate = false): void {
   const startNs = lab.sim.now;
   awaitWorkloads(lab);
   if (lab.sim.now > startNs) experimentWait(lab, SPREAD_NS, "gossip");
-}
-
-/** Runs a lab file without any output, and waits as {@link settle} does. Throws ScenarioError. */
-export function settledRun(loaded: LoadedLabFile): LabFileRun {
-  const run = new LabFileRun(loaded, UNRECORDED);
-  run.live.onNotModelled = (error) => run.live.noteBackgroundError(error);
-  run.run();
-  settle(run.live.lab);
-  return run;
 }

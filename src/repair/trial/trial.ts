@@ -88,6 +88,7 @@ export class Trial {
   /** Runs the commands of the lab file. Throws ScenarioError if one cannot run. */
   constructor(loaded: LoadedLabFile, record: Recorder = (_lab, _command, execute) => execute()) {
     this.run = new LabFileRun(loaded, UNRECORDED);
+    this.run.live.onNotModelled = (error) => this.run.live.noteBackgroundError(error);
     freshRun(this.lab, () => {
       for (const command of loaded.labFile.commands) record(this.lab, command, () => this.run.runNext());
     });
