@@ -172,7 +172,7 @@ export class Search<Found extends Examination> {
     return (found, moves) => {
       const used = moves.map(({ remedy }) => JSON.stringify(remedy.steps));
       const choices = this.goal
-        .choices(found, moves)
+        .choices(found)
         .map((all) =>
           all.filter(
             ({ remedy: { disruption, isWorkaround = false, steps } }) =>

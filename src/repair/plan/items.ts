@@ -25,11 +25,14 @@ import type { PlanCommand, PlanItem } from "./types.ts";
 export const designFault = ({ code, machine, message }: Repair): Fault =>
   fault(code, objectAt(machine, "design"), message);
 
+export function remedyOf(changes: readonly Change[]): Remedy {
+  const disruption = changes.find((change) => change.disruption !== undefined)?.disruption;
+  return { steps: changes.flatMap(({ steps }) => steps), ...(disruption && { disruption }) };
+}
+
 export function moveOf(repair: Repair, basis: Move["basis"]): Move {
   const { changes } = repair;
-  const disruption = changes.find((change) => change.disruption !== undefined)?.disruption;
-  const remedy = { steps: changes.flatMap(({ steps }) => steps), ...(disruption && { disruption }) };
-  return { fault: designFault(repair), remedy, basis, changes };
+  return { fault: designFault(repair), remedy: remedyOf(changes), basis, changes };
 }
 
 export const changesOf = (moves: readonly Move[]): Change[] =>
@@ -56,6 +59,13 @@ function marked(change: Change, deployment: Deployment | null): Change {
   return { ...change, unproven: deployment?.unproven ?? (kinds.filter(Boolean).join(", ") || undefined) };
 }
 
+/** Puts the deployment's prelude before the first move that is part of a design, or disrupts anything. */
+export function withPrelude(deployment: Deployment | null, moves: readonly Move[]): readonly Move[] {
+  const first = moves.find(({ basis, remedy }) => basis === "design" || remedy.disruption !== undefined);
+  const { prelude = [] } = deployment ?? {};
+  return moves.map((move) => (move === first ? withChanges(move, [...prelude, ...changesOf([move])]) : move));
+}
+
 const closingsOf = (moves: readonly Move[]): readonly Change[] =>
   moves.find((move) => move.closings !== undefined)?.closings ?? [];
 
@@ -66,7 +76,8 @@ export const closedSteps = (moves: readonly Move[]): PlanStep[] => [
 ];
 
 /** Returns the moves of a plan, the first of which compares the cluster and saves endangered data, and the last of which closes ports and makes all steps permanent. `lab` is the one before the plan. */
-export function completedPlan(lab: Lab, deployment: Deployment | null, moves: readonly Move[]): Move[] {
+export function completedPlan(lab: Lab, deployment: Deployment | null, tried: readonly Move[]): Move[] {
+  const moves = withPrelude(deployment, tried);
   const ending = [...closingsOf(moves), ...lastingChanges(lab, closedSteps(moves))];
   const last = moves.findLastIndex(({ remedy }) => !onlyWaits(remedy));
   const start = deployment?.safeguards?.(changesOf(moves)) ?? [];

@@ -65,7 +65,7 @@ export interface Goal<Found extends Examination> {
   /** Returns the cluster's faults after a trial, and those among them that the repair must remove too. */
   clusterFaults?(trial: Trial, moves: readonly Move[]): { remaining: Fault[]; added: Fault[] };
   /** Returns the moves that may remove each of the faults to repair next, the narrowest first. */
-  choices(found: Found, moves: readonly Move[]): Move[][];
+  choices(found: Found): Move[][];
   /** Reports whether a checked command of the lab file only records the failure that is being repaired. */
   isSymptom(check: Recheck): boolean;
 }

@@ -5,6 +5,7 @@ import type { Change, Flow } from "../../../src/check/deployment/deployment.ts";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
 import { step } from "../../../src/inspect/fix/remedy.ts";
 import type { Obstacle } from "../../../src/repair/design/needs.ts";
+import { designMoves, withPrelude } from "../../../src/repair/plan/items.ts";
 import { portTests } from "../../../src/repair/shell/port-test.ts";
 import { A, B, C, flowOf, GATEWAY, type Setup, start as startSites, TUNNEL, TUNNEL_B } from "./two-sites.ts";
 
@@ -263,11 +264,13 @@ test("another port is tried at the addresses whose port was dropped", () => {
 test("a design starts with the prelude, opens the entrances, and has a variant with smaller MTUs on the nodes", () => {
   const prelude = [{ title: "Prepare", steps: step("file", "a", "", "true") }];
   const entrances = [flowOf(`a b ${GATEWAY} 80/tcp`, { isFromAnywhere: true })];
-  const { designer } = start({ mtu: 1400, cluster: { prelude }, entrances });
+  const { designer, deployment } = start({ mtu: 1400, cluster: { prelude }, entrances });
   const [first, second] = designer.designs();
   const opening = ["Prepare", `On gw, forward 80/tcp to ${B}`];
   expect(
-    [first, second].map(({ repairs }) => repairs.map(({ changes }) => changes.map(({ title }) => title))),
+    [first, second].map((design) =>
+      withPrelude(deployment, designMoves(design)).map(({ changes }) => changes!.map(({ title }) => title)),
+    ),
   ).toEqual([
     [opening, ["Fit 1400"]],
     [opening, ["On a, b, set the MTU of eth0 to 1400", "Fit 1400"]],

@@ -142,7 +142,7 @@ test.each([
 ])("the remedies and restarts that precede a design (%#)", (cause, more, remedies, restarts) => {
   const goal = goalOf(cause, more);
   const further = goal.further(goal.initial, []).flat();
-  expect([goal.choices(goal.initial, []).flat().length, further.length]).toEqual([remedies, restarts]);
+  expect([goal.choices(goal.initial).flat().length, further.length]).toEqual([remedies, restarts]);
   expect(goal.further(goal.initial, further)).toEqual([]);
 });
 

@@ -4,7 +4,7 @@ import type { Deployment } from "../../../src/check/deployment/deployment.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { type Remedy, type StepKind, step } from "../../../src/inspect/fix/remedy.ts";
 import { ClusterGoal } from "../../../src/repair/plan/goal.ts";
-import { remedyMove } from "../../../src/repair/plan/items.ts";
+import { remedyMove, withPrelude } from "../../../src/repair/plan/items.ts";
 import { Trial } from "../../../src/repair/trial/trial.ts";
 import { kubeNodes, load, startLab } from "../../support/labs.ts";
 import { A, stubCluster } from "../design/two-sites.ts";
@@ -65,9 +65,9 @@ test.each<[number, Remedy[][], Deployment | null, string[][]]>([
       surveyOf({ findings, links: [LINK.link] }),
       designed,
     );
-    expect(
-      goal.choices(goal.initial, []).map((all) => all.map(({ remedy }) => remedy.steps[0].line)),
-    ).toEqual(expected);
+    expect(goal.choices(goal.initial).map((all) => all.map(({ remedy }) => remedy.steps[0].line))).toEqual(
+      expected,
+    );
     expect(goal.initial.isInMesh).toBe(true);
   },
 );
@@ -81,12 +81,8 @@ test.each([
   [DISRUPTIVE, [earlierMove(RULE), earlierMove(DISRUPTIVE)], deployment, ["route"]],
   [DISRUPTIVE, [itemOf([])], deployment, ["route"]],
 ])("the prelude precedes only the first disruption (%#)", (remedy, earlier, designed, lines) => {
-  const goal = new ClusterGoal(
-    lab,
-    surveyOf({ findings: [findingOf("firewall", "a", { remedies: [remedy] })] }),
-    designed,
-  );
-  expect(goal.choices(goal.initial, earlier)[0][0].remedy.steps.map(({ line }) => line)).toEqual(lines);
+  const moves = withPrelude(designed, [...earlier, earlierMove(remedy)]);
+  expect(moves.at(-1)!.remedy.steps.map(({ line }) => line)).toEqual(lines);
 });
 
 test("the machines with stale tables restart together", () => {
