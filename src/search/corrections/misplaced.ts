@@ -38,7 +38,6 @@ import {
   withControl,
 } from "./correction.ts";
 import { callersOf, hookOf, includes, isContradictory, isFinal, isUseless, siblingsOf } from "./flaws.ts";
-import { concerns } from "./near-misses.ts";
 import { isOfFamily, missedClauses, type SeenPacket } from "./packets.ts";
 
 /** Returns the listing of a rule at the place of another, or after it. */
@@ -208,20 +207,13 @@ function inOtherChain(config: Configuration, setting: ListedSetting, packet: See
   if (drop === undefined || !isBeside(drop, rule) || drop.chain === rule.chain) return [];
   // The chain is a program's, or the rule passes on the verdict of such a chain.
   if ((drop.hook === -1 && siblingsOf(config, drop).length === 0) || tests(rule, "mark")) return [];
-  const callers = callersOf(config, drop);
-  const isCaller = ({ rule }: ListedSetting) =>
-    callers.some(({ origin }) => origin.rule === rule?.origin.rule);
-  const place =
-    drop.hook === -1 && drop.conditions.length === 0 && siblingsOf(config, drop).length === 1
-      ? (config.in(drop.ns).findLast((one) => isCaller(one) && concerns(config, one, packet))?.rule ?? drop)
-      : drop;
   const called = config
     .in(rule.ns)
     .filter((one) => one.rule?.table === rule.table && one.rule.chain === chainsOf(rule)[1]);
   if (isIdle(config, setting, packet) || called.some((one) => isContradictory(config, one)))
     return rule.conditions.length === 0 && rule.action !== "chain"
       ? []
-      : [moved(setting, place, predicate(place), USELESS)];
+      : [moved(setting, drop, predicate(drop), USELESS)];
   // Nothing that the rule's own chain leads to has a server on that port.
   const servers =
     hookOf(config, rule) === NF_INET_LOCAL_IN
@@ -230,11 +222,11 @@ function inOtherChain(config: Configuration, setting: ListedSetting, packet: See
           ns === rule.ns || config.owns(ns, packet.before.src!) ? [] : ns,
         );
   if (tests(rule, "dport") && !servers.some((ns) => config.serves(ns, packet.protocol, packet.after.dport!)))
-    return [moved(setting, place, predicate(place), { ...purpose, isInUse: false })];
+    return [moved(setting, drop, predicate(drop), { ...purpose, isInUse: false })];
   // A general rule, such as that for established connections, belongs in each chain.
   return tests(rule, "dport", "protocol") ||
-    (rule.action === "chain" && place.hook !== -1 && hookOf(config, drop) !== rule.hook)
-    ? [moved(setting, place, predicate(place), purpose)]
+    (rule.action === "chain" && drop.hook !== -1 && hookOf(config, drop) !== rule.hook)
+    ? [moved(setting, drop, predicate(drop), purpose)]
     : [];
 }
 
