@@ -12,13 +12,7 @@ import type { OrchestratorDiagnosis } from "../failure/orchestrator.ts";
 import { bridgeFault, lostBridgeFault } from "./causes/bridge.ts";
 import { ClusterState } from "./causes/cluster-state.ts";
 import { controlPlaneFault } from "./causes/control-plane.ts";
-import {
-  fitFlannel,
-  flannelFault,
-  forwardPolicyFault,
-  masqueradeFault,
-  podOverlapFault,
-} from "./causes/flannel.ts";
+import { fitFlannel, flannelFault, forwardPolicyFault, podOverlapFault } from "./causes/flannel.ts";
 import { ingressFault, ingressTargetFault } from "./causes/ingress.ts";
 import { inputPolicyFault } from "./causes/ipvs-input.ts";
 import { serviceNameFault } from "./causes/names.ts";
@@ -70,7 +64,6 @@ export function kubernetesDiagnosis(lab: Lab): OrchestratorDiagnosis {
         oddNodeFault,
         flannelFault,
         bridgeFault,
-        masqueradeFault,
       ].map(detector),
       listeners: [detector(ingressTargetFault)],
       answered: [detector(strangerFault)],

@@ -247,11 +247,6 @@ export const ROWS: Readonly<Record<string, Row>> = {
     "a Service lacks the port",
   ],
   "kubernetes bridgeFault": ["kube-bridge-netfilter", "bridge-netfilter on n1", "kube-segment-out-of-window"],
-  "kubernetes masqueradeFault": [
-    "pods are not masqueraded",
-    "firewall on n1",
-    "the jump to KUBE-SERVICES is lost",
-  ],
   "kubernetes ingressTargetFault": [
     "an Ingress leads to a closed port",
     "no-listener on n2",

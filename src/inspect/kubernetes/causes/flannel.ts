@@ -25,14 +25,12 @@ import { acceptBeforeDrop } from "../../causes/firewall.ts";
 import { downLinkFault } from "../../causes/link.ts";
 import { VXLAN_OVERHEAD } from "../../causes/mtu.ts";
 import { routeFor } from "../../causes/policy-rule.ts";
-import { sourceNatFault } from "../../causes/source-nat.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt, routeObject, ruleObject } from "../../failure/object.ts";
 import {
   ipLink,
   ipRoute,
   ipRule,
-  iptables,
   permanentNeighbour,
   permanentRemote,
   type Remedy,
@@ -281,18 +279,6 @@ export function forwardPolicyFault(cluster: ClusterState, failure: Failure): Fau
   const remedies = [...restored(accept({ sources: networks, destinations: networks })), ...guarded, ...wide];
   const found = fault("firewall", ruleObject(rule), `${start}: ${dropText(packet.path)}`, remedies);
   return { ...found, drop: "traffic between pods" };
-}
-
-/** Finds that a pod's packets leave the cluster with the pod's address. */
-export function masqueradeFault(cluster: ClusterState, failure: Failure): Fault | null {
-  const found = sourceNatFault(failure);
-  const node = found?.code === "firewall" ? cluster.node(found.machine) : undefined;
-  const [network, ...others] = cluster.podNetworks();
-  if (node === undefined || network === undefined || others.length > 0) return null;
-  // A dump does not show whether flannel is meant to masquerade.
-  if (node.dump !== undefined) return null;
-  const rule = iptables(node.ns, "nat", `-A POSTROUTING -s ${network} ! -d ${network} -j MASQUERADE`);
-  return { ...found!, remedies: [...restore(node, rule), ...found!.remedies] };
 }
 
 /** Returns the setting that fits flannel's VXLAN to a path MTU in bytes, and the remedy that applies it. */
