@@ -7,13 +7,13 @@ import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatMac } from "../../../engine/wire/address.ts";
 import { interfacesWith, matchingRoute } from "../../../lab/network/underlay.ts";
 import { positionText, ruleAt } from "../../../lab/rules/view.ts";
-import { routeFor } from "../../causes/policy-rule.ts";
+import { divertingRuleText, routeFor } from "../../causes/policy-rule.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt, ruleObject } from "../../failure/object.ts";
 import { ipRule, remedy } from "../../fix/remedy.ts";
 import { deletion } from "../../fix/rule-edits.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
-import { divertedPodsFault, knownMac, readdressing } from "./flannel.ts";
+import { knownMac, readdressing } from "./flannel.ts";
 
 /** Finds a policy rule that takes a packet for another node's pod away from the tunnel, whatever it selects. */
 function policyFault(cluster: ClusterState, { journey }: Failure): Fault | null {
@@ -26,11 +26,9 @@ function policyFault(cluster: ClusterState, { journey }: Failure): Fault | null 
     const isTunnelled = hop.decisions.some((one) => one.kind === "route" && one.dev === tunnel.name);
     if (isTunnelled || route.dev === "lo" || matchingRoute(ns, address)?.dev !== tunnel) continue;
     if (hop.interfaces.at(-1) !== route.dev) continue;
-    // That names the table and its route, if the rule takes all packets.
-    const diverted = divertedPodsFault(node);
-    if (diverted !== null) return diverted;
     const networks = cluster.podNetworks();
-    const message = `A policy rule of ${name} sends packets for the pods of other nodes to ${route.dev} instead of ${tunnel.name}`;
+    const reason = divertingRuleText(ns, address) || ": a policy rule selects that route";
+    const message = `${name} sends packets for the pods of other nodes to ${route.dev} instead of ${tunnel.name}${reason}`;
     const steps = networks.flatMap((text) => ipRule(ns, text, `to ${text} lookup main priority 1`, address));
     return fault("no-route", routeFor(cluster.lab, ns, address), message, [remedy(steps)]);
   }
