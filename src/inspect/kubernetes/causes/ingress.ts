@@ -9,13 +9,14 @@ import { isIngressPod, isServiceLb } from "../../../kube/node/ingress-controller
 import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import type { Endpoint, Frontend } from "../../../lab/kubernetes/proxy-rules.ts";
 import { groupBy } from "../../../util/group-by.ts";
+import { shortList } from "../../../util/list-text.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import type { Remedy } from "../../fix/remedy.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
 import { endpointFault, manifestOf } from "./services.ts";
 
-const MAX_LISTED = 6;
+const MAX_LISTED = 7;
 
 function frontendOf(store: Store, node: NodeState, { ingress, backend }: IngressRoute): Frontend | undefined {
   const { namespace } = ingress.metadata;
@@ -67,10 +68,7 @@ function rulesText(store: Store, wanted: string): string {
   const rules = ingressRoutes(store.list("Ingress"))
     .sort((a, b) => Number(b.host === wanted) - Number(a.host === wanted))
     .map(({ host, path, pathType }) => `${host}${path || "/"} (${pathType})`);
-  const more = rules.length > MAX_LISTED ? ` and ${rules.length - MAX_LISTED} more` : "";
-  return rules.length === 0
-    ? "The cluster has none"
-    : `The rules are ${rules.slice(0, MAX_LISTED).join(", ")}${more}`;
+  return rules.length === 0 ? "The cluster has none" : `The rules are ${shortList(rules, MAX_LISTED)}`;
 }
 
 /** Explains a status 404 or 503 that comes from Traefik, and not from the application. */
