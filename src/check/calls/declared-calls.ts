@@ -126,10 +126,6 @@ class DeclaredCalls {
       lab.runUntil(() => this.lookups.every(({ found }) => found !== null), LOOKUP_TIMEOUT_NS);
   }
 
-  get isNeeded(): boolean {
-    return this.lookups.length + this.doubts.length + this.findings.length > 0;
-  }
-
   /** Returns the workload with these calls. */
   join(workload: ClusterTraffic): ClusterTraffic {
     const containers = this.applications.containers();
@@ -309,9 +305,7 @@ export function withDeclaredCalls(
 ): Invariants {
   const declared = applications && new DeclaredCalls(lab, orchestrator, applications);
   const result = invariants();
-  return declared?.isNeeded && result.workload
-    ? { ...result, workload: declared.join(result.workload) }
-    : result;
+  return declared && result.workload ? { ...result, workload: declared.join(result.workload) } : result;
 }
 
 /**
