@@ -5,14 +5,22 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { type NftChain, nftOf } from "../../../engine/netfilter/nft/nft-table.ts";
 import { type Chain, xtOf } from "../../../engine/netfilter/x-tables.ts";
 import type { IpFamily } from "../../../engine/wire/ip-address.ts";
-import { parseIpSpan } from "../../../engine/wire/ip-number.ts";
+import { ALL_ADDRESSES, parseIpSpan } from "../../../engine/wire/ip-number.ts";
 import { translates } from "../../../lab/rules/action.ts";
 import { valuesWith } from "../../../lab/rules/clause.ts";
 import { conditionsOn } from "../../../lab/rules/conditions.ts";
-import { ofFamilies, type Range, type Ranges, rangesOf, sizeOf, union } from "../../../lab/rules/ranges.ts";
+import {
+  ofFamilies,
+  type Range,
+  type Ranges,
+  rangesOf,
+  sizeOf,
+  subtract,
+  union,
+} from "../../../lab/rules/ranges.ts";
 import { type RuleView, rulesIn } from "../../../lab/rules/view.ts";
 
-/** A larger set is a wildcard, which the host's own addresses stand for. */
+/** A larger set is a negation or a wildcard, which the host's own addresses stand for. */
 const MAX_SIZE = { 4: 2 ** 24, 6: 2 ** 96 };
 
 const parsed = (texts: readonly string[]): Range[] => texts.map(parseIpSpan).filter((span) => span !== null);
@@ -20,8 +28,11 @@ const parsed = (texts: readonly string[]): Range[] => texts.map(parseIpSpan).fil
 /** Returns the destinations that each condition of a rule selects, also as the elements of a set or a map. */
 export const destinationsOf = (rule: RuleView): Ranges[] =>
   conditionsOn(rule, "dst")
-    .filter(({ isNegated, isOriginal }) => !isNegated && !isOriginal)
-    .map((clause) => rangesOf(clause.ranges ?? parsed(valuesWith(clause, "dst"))));
+    .filter(({ isOriginal }) => !isOriginal)
+    .map((clause) => {
+      const listed = rangesOf(clause.ranges ?? parsed(valuesWith(clause, "dst")));
+      return clause.isNegated ? subtract(union([ALL_ADDRESSES[4], ALL_ADDRESSES[6]]), listed) : listed;
+    });
 
 /** Returns the rules of some chains, and of all chains that they jump to. It follows no verdict map. */
 export function rulesBehind(ns: NetNs, starts: readonly (Chain | NftChain)[]): RuleView[] {
