@@ -101,6 +101,14 @@ export class MergedWriter {
   private readonly writer = new PcapngWriter("", FILE_COMMENT_BYTES);
   private readonly encoder = new CommentEncoder();
   private readonly limits: CaptureLimits;
+  /** Steady frames share this object, which saves an allocation for each. */
+  private readonly fields = {
+    origLen: 0,
+    keptBytes: 0,
+    outgoing: false,
+    comments: this.encoder.encode([]),
+    packetId: 0,
+  };
   /** The number of frames that have been written. */
   frameCount = 0;
   private eventCount = 0;
@@ -154,15 +162,14 @@ export class MergedWriter {
   /** Adds a frame of a steady packet, with the comments `options`. */
   repeat(frame: SteadyFrame, options: Uint8Array): void {
     if (!this.hasDeclarations) this.writeDeclarations();
-    const { length } = frame;
+    const { fields } = this;
     this.frameCount++;
-    this.writer.addFrame(frame.interfaceId, frame.time.sec, frame.time.nsec, frame, {
-      origLen: length,
-      keptBytes: keptBytesOf(length, frame.bulkBytes, this.limits),
-      outgoing: frame.type === PACKET_OUTGOING,
-      comments: this.withEvents(options, frame.number),
-      packetId: frame.packetId,
-    });
+    fields.origLen = frame.length;
+    fields.keptBytes = keptBytesOf(frame.length, frame.bulkBytes, this.limits);
+    fields.outgoing = frame.type === PACKET_OUTGOING;
+    fields.comments = this.withEvents(options, frame.number);
+    fields.packetId = frame.packetId;
+    this.writer.addFrame(frame.interfaceId, frame.time.sec, frame.time.nsec, frame, fields);
   }
 
   /** As in `FrameSink`. The filter and the reader need the bytes of each frame, and a handshake needs its keys. */
