@@ -400,10 +400,8 @@ export class ClusterCalls {
       const others = pods.filter(
         (pod) => !members.includes(pod) && (isDns || custom.includes(pod) || pod.isSingledOut(address)),
       );
-      // Without a default route, a node cannot call a cluster IP, but its pods can. A dump needs one if another has one.
-      const needsRoute =
-        node.dump && this.nodes.some(({ ns }) => matchingRoute(ns, address)?.prefixLen === 0);
-      const host = needsRoute || matchingRoute(node.ns, address) ? [node.ns] : [];
+      // Without a default route, a node cannot call a cluster IP, but its pods can.
+      const host = matchingRoute(node.ns, address) === undefined ? [] : [node.ns];
       return [
         ...[client, ...host, ...members.map(({ ns }) => ns)].map((from) => ({ ...target, from })),
         ...others.map(

@@ -3,13 +3,13 @@
 import { routeDump } from "../../engine/ctl/route.ts";
 import { RT_TABLE_LOCAL } from "../../engine/inet/fib.ts";
 import { formatIp4, parseCidr } from "../../engine/wire/address.ts";
-import { fault } from "../../inspect/failure/failure.ts";
+import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { ipRoute, remedy } from "../../inspect/fix/remedy.ts";
 import { type NodeState, podText } from "../../inspect/kubernetes/causes/cluster-state.ts";
 import { takenAddresses, takenFault, takenText } from "../../inspect/kubernetes/causes/taken-address.ts";
 import { CONVENTIONS } from "../../lab/kubernetes/conventions.ts";
-import { attachmentsIn, contains, matchingRoute, subnetText } from "../../lab/network/underlay.ts";
+import { attachmentsIn, contains, matchingRoute, routeTo, subnetText } from "../../lab/network/underlay.ts";
 import { type Evidence, faultOn, warningOn } from "../duties/duties.ts";
 
 /** Returns the routes for parts of the pod network that do not lead to flannel, the pods' bridge, a pod or a node. */
@@ -52,6 +52,19 @@ function* checkPodRoutes(node: NodeState): Generator<Evidence> {
   }
 }
 
+/** kube-proxy translates a node's own request only after the kernel has found a route for the cluster IP. */
+function unroutedServicesFault(node: NodeState, address: number): Fault | null {
+  const { nodes } = node.cluster;
+  if (node.dump === undefined || matchingRoute(node.ns, address) || routeTo(node.ns, address)) return null;
+  const other = nodes.find(({ ns }) => matchingRoute(ns, address)?.prefixLen === 0);
+  if (other === undefined) return null;
+  const message = `${node.name} has no default route, unlike ${other.name}, so it cannot call a cluster IP, and its pods cannot reach other networks`;
+  const { gateway } = matchingRoute(other.ns, address)!;
+  const isOnLink = attachmentsIn(node.ns).some((link) => contains(link, gateway));
+  const steps = ipRoute(node.ns, "add", "default", `via ${formatIp4(gateway)}`);
+  return fault("no-route", objectAt(node.ns, "route", "default"), message, isOnLink ? [remedy(steps)] : []);
+}
+
 /** The nodes may never need to reach another machine at that address, such as a load balancer at its public one. */
 function* checkTakenAddresses(node: NodeState): Generator<Evidence> {
   for (const taken of takenAddresses(node)) {
@@ -74,6 +87,9 @@ export function* checkSubnets(node: NodeState): Generator<Evidence> {
   yield* checkPodRoutes(node);
   yield* checkTakenAddresses(node);
   const addresses = node.frontends.flatMap(({ kind, address }) => (kind === "cluster-ip" ? address : []));
+  if (addresses.length === 0) return;
+  const problem = `no route leads to ${formatIp4(addresses[0])}`;
+  yield* faultOn("services", node.name, problem, unroutedServicesFault(node, addresses[0]));
   for (const link of attachmentsIn(node.ns))
     if (!CONVENTIONS.internalDevices?.test(link.dev.name) && addresses.some((one) => contains(link, one)))
       yield warningOn(

@@ -3,7 +3,6 @@
 import { expect, test } from "vitest";
 import { checkCluster } from "../../../src/check/kubernetes/check.ts";
 import { assumptionsOf } from "../../../src/check/verdict/assumptions.ts";
-import { checkLab } from "../../../src/check/verdict/check-lab.ts";
 import { listen } from "../../../src/search/exchange/exchange.ts";
 import { distinct } from "../../../src/util/group-by.ts";
 import { changed, dumpsOf, hostOf, ip, paused, startDumps, withFields } from "../../support/labs.ts";
@@ -56,14 +55,6 @@ test.each<[string, string[], string[]]>([
       `${duty} ${ends.join(" -> ")}: ${cause.code} on ${cause.machine}${advice ? `; ${advice}` : ""}`,
   );
   expect([...distinct(texts), ...remarks({ ...rest, findings: [] })]).toEqual(expected);
-});
-
-test("a node needs a route to the cluster IPs, although no peer is on its link", () => {
-  const live = start("n2$ ip route del default; ip route add 192.168.1.0/24 via 192.168.2.1");
-  const { findings } = checkLab(startDumps(dumpsOf(live, "n1", "n2")).lab);
-  expect(distinct(findings.map(({ cause }) => cause))).toMatchObject([
-    { code: "no-route", object: { machine: "n2", key: "default" }, proof: expect.any(String) },
-  ]);
 });
 
 test("the router between the nodes is an assumption", () => {

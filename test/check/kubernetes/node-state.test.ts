@@ -5,7 +5,7 @@ import { ClusterCalls, isApi } from "../../../src/check/kubernetes/calls.ts";
 import { checkPodNetwork, POLICY_DOUBT, probePodOf } from "../../../src/check/kubernetes/pod-network.ts";
 import { checkSubnets } from "../../../src/check/kubernetes/subnets.ts";
 import type { NodeState } from "../../../src/inspect/kubernetes/causes/cluster-state.ts";
-import { changed, ip, paused } from "../../support/labs.ts";
+import { changed, fixesOf, ip, paused } from "../../support/labs.ts";
 import { routeOfCall } from "../calls/call-text.ts";
 import { DUMPED, frontend, inspectionOf, matching, remarks, start, stateOf } from "./two-sites.ts";
 
@@ -82,11 +82,43 @@ test.each([
   expect(found.filter((one) => one.startsWith("tables"))).toEqual(matching(expected));
 });
 
-test("a route to a pod is right if routers carry the pods' addresses", () => {
-  const result = changed(lab, "n2$ ip route add 10.244.0.2 via 192.168.2.1", () =>
-    combine([...checkSubnets(stateOf(lab, { n2: { tunnel: undefined } }).nodes[1])]),
-  );
-  expect(remarks(result)).toEqual([]);
+describe("the routes", () => {
+  const subnets = (lines: string[], n2: Fields) =>
+    changed(lab, lines, () => {
+      const cluster = stateOf(lab, { n2 });
+      return combine([...checkSubnets(cluster.nodes[1])]);
+    });
+
+  test.each([
+    [[], []],
+    [["n2$ ip addr add 192.168.1.99/24 dev eth0"], [["n2$ ip route add default via 192.168.1.1"]]],
+  ])("of a dump lack the default route of its peer; after %j, the fixes are %j", (lines, fixes) => {
+    const result = subnets([NO_DEFAULT, ...lines], { ...DUMPED, ...leadingTo("10.244.1.2:80") });
+    const [{ cause }] = result.findings;
+    expect([remarks(result), cause.message, fixesOf(cause)]).toEqual([
+      ["services n2: no route leads to 10.96.0.7 [no-route on n2]"],
+      "n2 has no default route, unlike n1, so it cannot call a cluster IP, and its pods cannot reach other networks",
+      fixes,
+    ]);
+  });
+
+  test.each<[string, string[], Fields]>([
+    ["no node has a default route", [NO_DEFAULT, "n1$ ip route del default"], DUMPED],
+    ["the peer has a route for the Services", [NO_DEFAULT, "n1$ ip route add 10.96.0.0/12 dev eth0"], DUMPED],
+    [
+      "another table has the default route",
+      [NO_DEFAULT, "n2$ ip route add default via 192.168.2.1 table 7; ip rule add lookup 7"],
+      DUMPED,
+    ],
+    ["there is no cluster IP", [NO_DEFAULT], { ...DUMPED, frontends: [] }],
+    [
+      "routers carry the pods' addresses",
+      ["n2$ ip route add 10.244.0.2 via 192.168.2.1"],
+      { tunnel: undefined },
+    ],
+  ])("are right if %s", (_, lines, n2) => {
+    expect(remarks(subnets(lines, n2))).toEqual([]);
+  });
 });
 
 test("a node without a bridge lends its first pod to the probes, and keeps it", () => {
@@ -148,15 +180,6 @@ describe("the calls", () => {
         .map(routeOfCall),
     );
     expect(calls.map((one) => one.replace(/ > .*tcp/, ""))).toEqual(expected);
-  });
-
-  test.each([
-    [[NO_DEFAULT], true],
-    [[NO_DEFAULT, "n1$ ip route del default"], false],
-    [[NO_DEFAULT, "n1$ ip route add 10.96.0.0/12 dev eth0"], false],
-  ])("to a cluster IP, after %j, come from the dumped node itself: %s", (lines, expected) => {
-    const calls = changed(lab, lines, () => callsWith({}, DUMPED).list([]));
-    expect(calls.map(routeOfCall).includes("n2 > web@n1+web@n2 80/tcp")).toBe(expected);
   });
 
   test("of a dumped node include the API server's endpoint", () => {
