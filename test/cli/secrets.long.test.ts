@@ -315,6 +315,7 @@ test.each([
   ["nc", "echo AUTH § | nc -w 1 10.9.0.1 7 | grep ^AUTH"],
   ["nc -u", "echo AUTH § | nc -u -w 1 172.18.0.1 7 | grep ^AUTH"],
   ["socat", "echo AUTH § | socat -T 1 - TCP:10.9.0.1:7 | grep ^AUTH"],
+  ["socat, with files", "echo AUTH § > /tmp/a; socat -u OPEN:/tmp/a TCP:10.9.0.1:81"],
   ["/dev/tcp", "exec 3<>/dev/tcp/10.9.0.1/7; echo AUTH § >&3; head -n 1 <&3 | grep ^AUTH"],
   [
     "nc, as HTTP",

@@ -19,7 +19,7 @@ const STOCK_AGENT = /^user-agent: (?:Wget|[\w-]+\/[\d.]+)$/i;
 /** The user and password of a URL. */
 const USER_INFO = /(?<=\/\/)[^\s/?]+(?=@)/;
 /** A shorter word has too few substitutes. */
-const WORD = /[^\s,;&="]{4,}/g;
+const WORD = /[^\s\0,;&="]{4,}/g;
 /** Captures the name of a parameter and its value. The built-in server reads the size of its response, and its delay. */
 const PARAMETER = /(?<=[?&])(?!(?:s|size|wait)=)([^\s&=]*=)?([^\s&]*)/g;
 /** The head of a body with fields, as `curl -d` sends it. */

@@ -7,7 +7,7 @@ import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import type { Files } from "../../../host/fs/file-system.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { readableTcp, sendTcp, shutdownTcp } from "../../../host/socket.ts";
-import { byteText, utf8Encode } from "../../../util/utf8.ts";
+import { utf8Encode } from "../../../util/utf8.ts";
 import { inputBytes, receivedText } from "../../command/own-text.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import type { Address } from "./address.ts";
@@ -88,13 +88,17 @@ export class Pipe implements Endpoint {
 export class FileEnd implements Endpoint {
   readonly wq = null;
   readonly call = "write(5, ...)";
+  /** As in {@link Stdio}. */
+  isForClient = false;
   private readonly path: string;
   private readonly files: Files;
+  private readonly context: ToolContext;
   private left: string;
 
   constructor(address: Extract<Address, { kind: "file" }>, context: ToolContext) {
     this.path = address.path.replace(/^\.\//, "");
     this.files = context.files;
+    this.context = context;
     if (this.path === "/dev/zero") this.left = "\0".repeat(address.readBytes < 0 ? ZEROS : address.readBytes);
     else {
       const text = this.files.get(this.path) ?? "";
@@ -106,12 +110,12 @@ export class FileEnd implements Endpoint {
   read(max: number): Uint8Array {
     const block = this.left.slice(0, max);
     this.left = this.left.slice(max);
-    return utf8Encode(block);
+    return this.isForClient ? utf8Encode(block) : inputBytes(block, this.context);
   }
 
   // biome-ignore lint/correctness/useYield: it never waits
   *write(data: Uint8Array): Coroutine<void> {
-    this.files.set(this.path, (this.files.get(this.path) ?? "") + byteText(data));
+    this.files.set(this.path, (this.files.get(this.path) ?? "") + receivedText(data, this.context));
   }
 }
 

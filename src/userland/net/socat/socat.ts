@@ -17,7 +17,7 @@ import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { formatUsage } from "../usage.ts";
 import { ADDRESS_TYPES, type Address, parseAddress, usage } from "./address.ts";
-import { type Endpoint, Stdio } from "./endpoint.ts";
+import { type Endpoint, FileEnd, Stdio } from "./endpoint.ts";
 import { CallError, failedCall, isLocal, listen, openEndpoint } from "./open.ts";
 
 interface SocatArgs {
@@ -155,7 +155,8 @@ function* runChild(
 
 function* transfer(left: Endpoint, right: Endpoint, args: SocatArgs): Coroutine<void> {
   for (const end of [left, right])
-    if (end instanceof Stdio) end.isForClient = [args.left, args.right].some(isLocal);
+    if (end instanceof Stdio || end instanceof FileEnd)
+      end.isForClient = [args.left, args.right].some(isLocal);
   const directions: Direction[] = [];
   if (args.flow !== "left") directions.push({ from: left, to: right, ended: false });
   if (args.flow !== "right") directions.push({ from: right, to: left, ended: false });
