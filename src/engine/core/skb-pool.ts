@@ -98,6 +98,11 @@ export class SkbPool {
     for (const skb of this.all) if (skb.live === 1) visit(skb);
   }
 
+  /** The number of buffers that {@link eachLive} examines. */
+  get size(): number {
+    return this.all.length;
+  }
+
   /** Returns a packet that contains a copy of `frame`, with `data` at its first byte. */
   from(frame: Uint8Array): Skb {
     const skb = this.alloc(frame.length);

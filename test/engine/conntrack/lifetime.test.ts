@@ -119,7 +119,7 @@ test("a full table evicts an entry that is not assured, or else refuses the pack
 
 test("each of many entries is found after its neighbours have been removed", () => {
   const lab = makeLab();
-  const conns = Array.from({ length: 250 }, (_, i) => send(lab, i + 1)!);
+  const conns = Array.from({ length: 250 }, (_, i) => send(lab, i + 1)!.pin());
   expect(lab.ct.cleanup(({ origSport }) => origSport % 3 !== 0)).toBe(167);
   expect(conns.filter((conn) => lab.ct.table.has(conn))).toHaveLength(83);
   expect(conns.filter((conn, i) => send(lab, i + 1, B, A)!.id === conn.id)).toHaveLength(83);

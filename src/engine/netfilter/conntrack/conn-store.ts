@@ -17,6 +17,7 @@ import {
   CT_WORDS,
   NF_CT_DEFAULT_ZONE_DIR,
 } from "./conn.ts";
+import { TcpTrack } from "./track.ts";
 
 /** The null connection ID. */
 export const NO_CONN = 0;
@@ -25,8 +26,8 @@ const BLOCK_SHIFT = 10;
 const BLOCK_RECORDS = 1 << BLOCK_SHIFT;
 /** Size of the `Conn` view cache, which saves an allocation for packets of known flows. */
 const VIEW_CACHE_SIZE = 1024;
-/** Minimum number of unhashed records before a reclaim pass runs. */
-const MIN_RECLAIM_BATCH = 1024;
+/** Minimum number of unhashed records before a reclaim pass runs. It is small, so that they are still in the processor's cache. */
+const MIN_RECLAIM_BATCH = 32;
 
 export class ConnStore implements OwnerTable {
   private readonly pool: SkbPool;
@@ -39,6 +40,8 @@ export class ConnStore implements OwnerTable {
   /** The first ID that has never been allocated. */
   private nextUnusedId = NO_CONN + 1;
   private readonly free: number[] = [];
+  /** The TCP states of freed records. A new one would outlive the young generation, which costs more than its packets. */
+  private readonly spareTracks: TcpTrack[] = [];
   /** Reclaim candidates: records that are new or were removed from a table. */
   private readonly loose: number[] = [];
   private looseLimit = MIN_RECLAIM_BATCH;
@@ -91,6 +94,10 @@ export class ConnStore implements OwnerTable {
     return this.view(id);
   }
 
+  newTcpTrack(): TcpTrack {
+    return this.spareTracks.pop()?.reset() ?? new TcpTrack();
+  }
+
   /** Marks a record as a reclaim candidate. */
   markLoose(id: number): void {
     const words = this.words(id);
@@ -101,7 +108,7 @@ export class ConnStore implements OwnerTable {
   }
 
   private allocate(mayReclaim: boolean): number {
-    if (mayReclaim && this.free.length === 0 && this.loose.length >= this.looseLimit) this.reclaim();
+    if (mayReclaim && this.loose.length >= this.looseLimit) this.reclaim();
     const cached = this.free.pop();
     const id = cached ?? this.nextUnusedId++;
     if (id >> BLOCK_SHIFT === this.blocks.length) {
@@ -127,7 +134,7 @@ export class ConnStore implements OwnerTable {
       else if ((words[at] & CT_PINNED) === 0) this.release(id);
     }
     this.loose.length = kept;
-    this.looseLimit = Math.max(MIN_RECLAIM_BATCH, 2 * kept);
+    this.looseLimit = Math.max(MIN_RECLAIM_BATCH, 2 * kept, this.pool.size >> 2);
   }
 
   private release(id: number): void {
@@ -135,6 +142,8 @@ export class ConnStore implements OwnerTable {
     for (let at = this.at(id), end = at + CT_WORDS; at < end; at++) words[at] = 0;
     const { extensions, natTargets, tcp } = this.blocks[id >> BLOCK_SHIFT];
     extensions[id & (BLOCK_RECORDS - 1)] = null;
+    const track = tcp[id & (BLOCK_RECORDS - 1)];
+    if (track !== null) this.spareTracks.push(track);
     tcp[id & (BLOCK_RECORDS - 1)] = null;
     natTargets[id & (BLOCK_RECORDS - 1)] = 0;
     this.free.push(id);

@@ -59,7 +59,7 @@ import {
   tcpLifetime,
   tcpSenderOptions,
 } from "./tcp-window.ts";
-import { TcpPeer, TcpTrack } from "./track.ts";
+import { TcpPeer, type TcpTrack } from "./track.ts";
 
 const SS = TCP_CONNTRACK_SYN_SENT;
 const SR = TCP_CONNTRACK_SYN_RECV;
@@ -160,7 +160,7 @@ function tcpNew(ct: Conntrack, conn: Conn, skb: Skb): boolean {
     return false;
   }
   if (state !== SS && ct.tcpLoose === 0) return false;
-  const tcp = new TcpTrack();
+  const tcp = ct.store.newTcpTrack();
   conn.tcp = tcp;
   const { orig, repl } = tcp;
   orig.end = segment.end;

@@ -113,6 +113,23 @@ export class TcpTrack {
   lastWin = 0;
   lastWscale = 0;
   lastFlags = 0;
+
+  reset(): this {
+    this.orig.reset();
+    this.repl.reset();
+    this.timeoutIndex = 0;
+    this.state = TCP_CONNTRACK_NONE;
+    this.lastDir = 0;
+    this.lastIndex = 0;
+    this.retrans = 0;
+    this.lastSeq = 0;
+    this.lastAck = 0;
+    this.lastEnd = 0;
+    this.lastWin = 0;
+    this.lastWscale = 0;
+    this.lastFlags = 0;
+    return this;
+  }
 }
 
 /** A connection's state at its last event (struct nf_conntrack_ecache). */
