@@ -53,6 +53,11 @@ export class SkbPool {
   beforeFrame: ((dev: NetDevice) => void) | null = null;
   /** If set, it gets each IPv4 packet on the way to its transport protocol, and must pass it on. */
   witness: ((skb: Skb, receiver: Receiver) => void) | null = null;
+  /**
+   * The byte rings of closed TCP connections, which V8 is slow to allocate. A snapshot must restore this list together
+   * with the sockets, or two of them could get the same ring.
+   */
+  readonly spareRings: Uint8Array<ArrayBuffer>[] = [];
   /** All buffers, whether in use or free. */
   private readonly all: Skb[] = [];
   private readonly small: Skb[] = [];

@@ -115,7 +115,7 @@ export class TcpTimewaitSock extends Sock {
   kill(): void {
     if (this.closed) return;
     this.closed = true;
-    this.timer.cancel();
+    this.timer.shutdown();
     tcpOf(this.ns).unhash(this);
     sockOf(this.ns).removeBound(this);
   }

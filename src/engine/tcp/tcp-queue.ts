@@ -6,6 +6,7 @@
  *   head          sent            tail
  *    | in flight   | not yet sent  |
  */
+import { DOUBLE } from "../../util/double.ts";
 import { isZeroBlock } from "../../util/zero-block.ts";
 import { csumPartial } from "../wire/checksum.ts";
 import { TCP_FIN, TCP_PSH, TCP_SYN } from "../wire/tcp.ts";
@@ -34,18 +35,10 @@ export const RATE_FIELDS = 4;
 
 const NO_BYTES = new Uint8Array(0);
 const INITIAL_BYTES = 2048;
-/** Initial capacity, enough for most connections. V8 allocates typed arrays of up to 64 bytes cheaply. */
-const INITIAL_RECORDS = 8;
 /** Memory overhead per buffer: the sk_buff and a kmalloc-1024 head (SKB_TRUESIZE in tcp_stream_alloc_skb). */
 export const SKB_OVERHEAD = 1280;
 /** The number of spare byte rings to keep. */
 const MAX_SPARE_RINGS = 64;
-
-/**
- * Byte rings of {@link INITIAL_BYTES} from closed connections. V8 allocates them outside its heap, which is slow. Their
- * old contents are never read.
- */
-const spareRings: Uint8Array<ArrayBuffer>[] = [];
 
 export class TcpWriteQueue {
   /** Number of buffers that hold the records. */
@@ -56,13 +49,13 @@ export class TcpWriteQueue {
   head = 0;
   sent = 0;
   tail = 0;
-  /** Index mask for the record arrays below. `end` includes SYN and FIN. */
-  mask = INITIAL_RECORDS - 1;
-  seq = new Int32Array(INITIAL_RECORDS);
-  end = new Int32Array(INITIAL_RECORDS);
-  flags = new Uint8Array(INITIAL_RECORDS);
-  state = new Uint8Array(INITIAL_RECORDS);
-  sentNs = new Float64Array(INITIAL_RECORDS);
+  /** Index mask for the record arrays below. `end` includes SYN and FIN. Typed arrays would cost a short connection more. */
+  mask = 3;
+  seq = [0, 0, 0, 0];
+  end = [0, 0, 0, 0];
+  flags = [0, 0, 0, 0];
+  state = [0, 0, 0, 0];
+  sentNs = [DOUBLE, DOUBLE, DOUBLE, DOUBLE];
   /** For a SACKed record, how many of the next records are known to be SACKed too. A cache for {@link skipSacked}. */
   private sackedRuns: Int32Array | null = null;
   private stamps: Float64Array | null = null;
@@ -78,6 +71,12 @@ export class TcpWriteQueue {
   private bytes = NO_BYTES;
   /** Sequence number of the first data byte of the connection. */
   private origin = 0;
+  private readonly spareRings: Uint8Array<ArrayBuffer>[];
+
+  /** `spareRings` is that of the lab's `SkbPool`. */
+  constructor(spareRings: Uint8Array<ArrayBuffer>[]) {
+    this.spareRings = spareRings;
+  }
 
   /** Starts a stream whose first data byte has sequence number `origin`. */
   start(origin: number): void {
@@ -285,7 +284,7 @@ export class TcpWriteQueue {
     for (let at = index; at < index + added; at++) {
       const i = at & mask;
       seq[i] = seq[last];
-      seq[last] += mss;
+      seq[last] = (seq[last] + mss) | 0;
       end[i] = seq[last];
       flags[i] = flags[last] & ~(TCP_PSH | TCP_FIN);
       state[i] = state[last] & ~TCPCB_SKB_END;
@@ -339,8 +338,8 @@ export class TcpWriteQueue {
     this.sent = 0;
     this.tail = 0;
     this.skbs = 0;
-    if (this.bytes.length === INITIAL_BYTES && spareRings.length < MAX_SPARE_RINGS)
-      spareRings.push(this.bytes);
+    if (this.bytes.length === INITIAL_BYTES && this.spareRings.length < MAX_SPARE_RINGS)
+      this.spareRings.push(this.bytes);
     this.bytes = NO_BYTES;
     this.repeated = null;
     this.repeatedBytes = 0;
@@ -349,7 +348,7 @@ export class TcpWriteQueue {
   private growBytes(needed: number, una: number, used: number): void {
     let size = Math.max(this.bytes.length, INITIAL_BYTES);
     while (size < needed) size *= 2;
-    const bytes = (size === INITIAL_BYTES ? spareRings.pop() : undefined) ?? new Uint8Array(size);
+    const bytes = (size === INITIAL_BYTES ? this.spareRings.pop() : undefined) ?? new Uint8Array(size);
     if (used > 0) {
       const start = (una - this.origin) & (size - 1);
       const first = Math.min(used, size - start);
@@ -359,24 +358,10 @@ export class TcpWriteQueue {
     this.bytes = bytes;
   }
 
+  /** A record's new slot is its old one in either half. */
   private growRecords(): void {
     const size = (this.mask + 1) * 2;
-    const seq = new Int32Array(size);
-    const end = new Int32Array(size);
-    const flags = new Uint8Array(size);
-    const state = new Uint8Array(size);
-    const sentNs = new Float64Array(size);
-    for (let index = this.head; index < this.tail; index++) {
-      const from = index & this.mask;
-      const to = index & (size - 1);
-      seq[to] = this.seq[from];
-      end[to] = this.end[from];
-      flags[to] = this.flags[from];
-      state[to] = this.state[from];
-      sentNs[to] = this.sentNs[from];
-    }
     if (this.stamps !== null) {
-      // A record's new slot is its old one in either half.
       const stamps = new Float64Array(size * RATE_FIELDS);
       stamps.set(this.stamps);
       stamps.set(this.stamps, this.stamps.length);
@@ -384,10 +369,10 @@ export class TcpWriteQueue {
     }
     this.sackedRuns = null;
     this.mask = size - 1;
-    this.seq = seq;
-    this.end = end;
-    this.flags = flags;
-    this.state = state;
-    this.sentNs = sentNs;
+    this.seq = this.seq.concat(this.seq);
+    this.end = this.end.concat(this.end);
+    this.flags = this.flags.concat(this.flags);
+    this.state = this.state.concat(this.state);
+    this.sentNs = this.sentNs.concat(this.sentNs);
   }
 }

@@ -163,7 +163,7 @@ export class TcpSock extends Sock implements Tasklet {
   /** Time of the last response to an out-of-window segment. */
   lastOowAckNs = -1e18;
 
-  readonly queue = new TcpWriteQueue();
+  readonly queue: TcpWriteQueue;
   iss = 0;
   sndUna = 0;
   /** Total bytes acknowledged by the peer. */
@@ -307,6 +307,7 @@ export class TcpSock extends Sock implements Tasklet {
 
   constructor(ns: NetNs, handlers: TcpTimerHandlers, ca: CongestionOps) {
     super(ns, IPPROTO_TCP);
+    this.queue = new TcpWriteQueue(ns.kernel.pool.spareRings);
     this.handlers = handlers;
     this.ca = ca;
     this.atoNs = 0;

@@ -1,5 +1,7 @@
 /** A snapshot restores every kind of object in place. */
 import { expect, test } from "vitest";
+import { SkbPool } from "../../../src/engine/core/skb-pool.ts";
+import { TcpWriteQueue } from "../../../src/engine/tcp/tcp-queue.ts";
 import { Snapshot } from "../../../src/inspect/snapshot/snapshot.ts";
 
 const stateOf = () => ({
@@ -62,4 +64,17 @@ test("restores the references to unsaved and excluded objects, but not their con
   }
   snapshot.restore();
   expect(owner).toEqual({ cache: [1, 2], excluded: [1, 2], saved: [1] });
+});
+
+test("a connection that closed in an experiment shares no send buffer with a later one", () => {
+  const { spareRings } = new SkbPool();
+  const [first, later] = [new TcpWriteQueue(spareRings), new TcpWriteQueue(spareRings)];
+  first.store(0, Uint8Array.of(1, 2), 0, 2, 0);
+  const snapshot = new Snapshot([first]);
+  first.clear();
+  snapshot.restore();
+  later.store(0, Uint8Array.of(3, 4), 0, 2, 0);
+  const sent = new Uint8Array(2);
+  first.copy(0, 2, sent, 0);
+  expect([...sent]).toEqual([1, 2]);
 });
