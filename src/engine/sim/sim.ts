@@ -37,6 +37,9 @@ const INITIAL = 1024;
 /** Children per heap node. With four, their times are adjacent in memory and the heap is shallow. */
 const ARITY = 4;
 const LANE_INITIAL = 16;
+const NO_SLOT = -1;
+/** The queue remembers the last event for 2 ** RECENT_BITS times. */
+const RECENT_BITS = 6;
 
 /**
  * A ring of events for one sink with non-decreasing times, such as frames on a link. Only the oldest is in
@@ -129,11 +132,17 @@ export class Sim {
   now = 0;
   /** The heap of event times, padded with Infinity so that comparisons need no bounds check. */
   private times = new Float64Array(INITIAL + ARITY).fill(Number.POSITIVE_INFINITY);
+  /** For each heap position, the slot that holds the event's other fields. */
+  private slots = new Int32Array(INITIAL);
   /**
-   * For each heap position, the slot that holds the event's other fields. Free slots follow the end of the
-   * heap.
+   * For each slot, a later event of the same time that has no heap position, or the next free slot. Kernels round
+   * their timers, so most of them share a time.
    */
-  private slots = Int32Array.from({ length: INITIAL }, (_, i) => i);
+  private next = Int32Array.from({ length: INITIAL }, (_, i) => i + 1);
+  private firstFree = 0;
+  /** By a hash, recent times in the future, and the slot of the last event of each. */
+  private readonly recentTimes = new Float64Array(1 << RECENT_BITS);
+  private readonly recentSlots = new Int32Array(1 << RECENT_BITS);
   private sequences = new Float64Array(INITIAL);
   private readonly sinks: (EventSink | null)[] = new Array<EventSink | null>(INITIAL).fill(null);
   private readonly args: unknown[] = new Array<unknown>(INITIAL).fill(null);
@@ -222,7 +231,14 @@ export class Sim {
    * order.
    */
   schedule(atNs: number, sink: EventSink, arg: unknown = null): void {
-    this.insert(atNs, this.sequence++, sink, arg);
+    assert(atNs >= this.now, "event in the past");
+    const slot = this.fillSlot(this.sequence++, sink, arg);
+    const hash = Math.imul(atNs | 0, 0x9e3779b1) >>> (32 - RECENT_BITS);
+    // An event of the current time may have left its slot already.
+    if (this.recentTimes[hash] === atNs && atNs > this.now) this.next[this.recentSlots[hash]] = slot;
+    else this.insert(atNs, slot);
+    this.recentTimes[hash] = atNs;
+    this.recentSlots[hash] = slot;
   }
 
   /** Allocates the next event sequence number. */
@@ -232,20 +248,42 @@ export class Sim {
 
   /** Queues a lane at the time of its oldest event. The lane calls this when it stops being empty. */
   scheduleLane(lane: Lane): void {
-    this.insert(lane.headNs, lane.headSequence, null, lane);
+    this.insert(lane.headNs, this.fillSlot(lane.headSequence, null, lane));
   }
 
-  /** Inserts an event into the heap. For a {@link Lane}, `sink` is null and `arg` is the lane. */
-  private insert(atNs: number, sequence: number, sink: EventSink | null, arg: unknown): void {
-    assert(atNs >= this.now, "event in the past");
-    if (this.size === this.slots.length) this.grow();
-    const { times, sequences, slots, isTopFree } = this;
-    let i = isTopFree ? 0 : this.size++;
-    const slot = slots[i];
-    sequences[slot] = sequence;
+  /** Returns a slot with the fields of an event. For a {@link Lane}, `sink` is null and `arg` is the lane. */
+  private fillSlot(sequence: number, sink: EventSink | null, arg: unknown): number {
+    const slot = this.firstFree;
+    if (slot === this.next.length) this.grow();
+    this.firstFree = this.next[slot];
+    this.next[slot] = NO_SLOT;
+    this.sequences[slot] = sequence;
     this.sinks[slot] = sink;
     this.args[slot] = arg;
     this.owners[slot] = this.owner;
+    return slot;
+  }
+
+  /** Ends the event at the top of the heap. The next one of its time takes its position, if there is one. */
+  private freeTop(): void {
+    const { next, slots } = this;
+    const slot = slots[0];
+    const follower = next[slot];
+    this.sinks[slot] = null;
+    this.args[slot] = null;
+    next[slot] = this.firstFree;
+    this.firstFree = slot;
+    if (follower === NO_SLOT) this.isTopFree = true;
+    else {
+      slots[0] = follower;
+      this.siftDown();
+    }
+  }
+
+  private insert(atNs: number, slot: number): void {
+    const { times, sequences, slots, isTopFree } = this;
+    const sequence = sequences[slot];
+    let i = isTopFree ? 0 : this.size++;
     while (i > 0) {
       const parent = ((i - 1) / ARITY) | 0;
       const time = times[parent];
@@ -284,8 +322,7 @@ export class Sim {
    * there is none. The caller must restore the queue afterwards.
    */
   stepWithoutTimers(): boolean {
-    while (this.nextNs() !== Number.POSITIVE_INFINITY && this.sinks[this.slots[0]] !== null)
-      this.removeFirst();
+    while (this.nextNs() !== Number.POSITIVE_INFINITY && this.sinks[this.slots[0]] !== null) this.freeTop();
     // The queue can still hold timers that never expire.
     return this.nextNs() !== Number.POSITIVE_INFINITY && this.step();
   }
@@ -314,7 +351,7 @@ export class Sim {
     if (sink === null) {
       const lane = arg as Lane;
       const first = lane.shift();
-      if (lane.isEmpty) this.isTopFree = true;
+      if (lane.isEmpty) this.freeTop();
       else {
         const { times } = this;
         const nextNs = lane.headNs;
@@ -330,7 +367,7 @@ export class Sim {
       return true;
     }
     const owner = this.owners[slot];
-    this.isTopFree = true;
+    this.freeTop();
     if (!this.enter(owner)) {
       this.hold(owner, sink, arg);
       return true;
@@ -373,13 +410,9 @@ export class Sim {
     this.isTopFree = false;
     const { times, slots } = this;
     const last = --this.size;
-    const slot = slots[0];
-    this.sinks[slot] = null;
-    this.args[slot] = null;
     times[0] = times[last];
     slots[0] = slots[last];
     times[last] = Number.POSITIVE_INFINITY;
-    slots[last] = slot;
     if (last > 0) this.siftDown();
   }
 
@@ -411,15 +444,17 @@ export class Sim {
   }
 
   private grow(): void {
-    const { times, sequences, slots, owners } = this;
+    const { times, sequences, slots, next, owners } = this;
     const size = slots.length * 2;
     this.times = new Float64Array(size + ARITY).fill(Number.POSITIVE_INFINITY);
     this.sequences = new Float64Array(size);
-    this.slots = Int32Array.from({ length: size }, (_, i) => i);
+    this.slots = new Int32Array(size);
+    this.next = Int32Array.from({ length: size }, (_, i) => i + 1);
     this.owners = new Int32Array(size);
     this.times.set(times);
     this.sequences.set(sequences);
     this.slots.set(slots);
+    this.next.set(next);
     this.owners.set(owners);
     for (let i = this.sinks.length; i < size; i++) {
       this.sinks.push(null);
