@@ -18,10 +18,13 @@ export interface TraceNote {
   readonly leg: number;
 }
 
+function copyRecord({ kind, a, b, ref, mark }: TraceRecord, packets: number, bytes: number): TraceRecord {
+  return { kind, a, b, ref, packets, bytes, mark };
+}
+
 /** Copies a note with its record. Replayed packets share that, so it must not be the recorded packet's own. */
 function copyNote({ record, effects, taps, leg }: TraceNote): TraceNote {
-  const { kind, a, b, ref, packets, bytes, mark } = record;
-  return { record: { kind, a, b, ref, packets, bytes, mark }, effects, taps, leg };
+  return { record: copyRecord(record, record.packets, record.bytes), effects, taps, leg };
 }
 
 /**
@@ -104,22 +107,23 @@ export function replayTaps(actions: FlowActions, template: CaptureTemplate, skb:
 }
 
 /**
- * Applies the effects from index `counted` up to the note, then adds the note's record to the packet's trace.
- * A copy of a packet gets a new record, because captures compare records to find where it was made. Returns the
- * index of the next effect.
+ * Adds a note's record to the packet's trace, and returns the index of the first effect that has not been applied.
+ * A copy of a packet gets a new record, because captures compare records to find where it was made.
  */
 function replayNote(actions: FlowActions, { record, effects }: TraceNote, counted: number, skb: Skb): number {
-  const { kind, a, b, ref, mark } = record;
   const trace = skb.trace!;
-  if (counted < effects) actions.applyNow(counted, effects, skb);
-  const counter = kind === TRACE_NFT_RULE ? (ref as CountedStep).counter : undefined;
-  if (counter !== undefined) trace.add(kind, a, b, ref, counter.packets, counter.bytes, mark);
-  else if (record.packets === 0 && trace.parent === null) trace.records.push(record);
-  else if (record.packets === 0) trace.add(kind, a, b, ref, 0, 0, mark);
+  const counter = record.kind === TRACE_NFT_RULE ? (record.ref as CountedStep).counter : undefined;
+  if (counter === undefined && record.packets === 0) {
+    trace.records.push(trace.parent === null ? record : copyRecord(record, 0, 0));
+    return counted;
+  }
+  // The counters include this packet.
+  actions.applyNow(counted, effects, skb);
+  if (counter !== undefined) trace.records.push(copyRecord(record, counter.packets, counter.bytes));
   else {
     const { counters } = actions.effects.targets[effects - 1] as RuleCounters;
     const slot = actions.effects.args[effects - 1];
-    trace.add(kind, a, b, ref, counters[2 * slot], counters[2 * slot + 1], mark);
+    trace.records.push(copyRecord(record, counters[2 * slot], counters[2 * slot + 1]));
   }
   return effects;
 }
