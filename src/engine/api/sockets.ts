@@ -171,7 +171,7 @@ class Counter implements UdpCounter, DatagramSink {
   take(skb: Skb): void {
     this.packets++;
     this.bytes += skb.tail - skb.transOff - UDP_HLEN;
-    this.sk.ns.mib[MIB.UdpInDatagrams]++;
+    this.sk.ns.mibCells[MIB.UdpInDatagrams]++;
     skb.consume();
   }
 

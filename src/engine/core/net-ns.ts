@@ -65,8 +65,8 @@ export class NetNs {
   readonly rtnlListeners: RtnlListener[] = [];
   /** Called after a change to iptables, nftables, an IP set or the IPVS table. It must not change them itself. */
   onRulesChanged: (() => void) | null = null;
-  /** SNMP counters, indexed by `MIB` (netns_mib). */
-  readonly mib = new Float64Array(MIB_COUNT);
+  /** The array of {@link mib}, for adding to it. */
+  readonly mibCells = new Float64Array(MIB_COUNT);
   /** Handlers by EtherType. */
   ipPacket: PacketHandler | null = null;
   arpPacket: PacketHandler | null = null;
@@ -116,6 +116,12 @@ export class NetNs {
   noteNotModelled(setting: string, instead: string, effect: Effect): void {
     const meetings = this.kernel.noteIfMet(setting, instead, effect);
     if (effect !== "none") meetings.meetIn(this);
+  }
+
+  /** SNMP counters, indexed by `MIB` (netns_mib). */
+  get mib(): Float64Array {
+    this.kernel.flowCache.shared.flushCounters();
+    return this.mibCells;
   }
 
   /** Returns the number of IP packets received so far. */

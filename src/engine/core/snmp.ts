@@ -3,7 +3,7 @@
  * /proc/net/netstat (net/ipv4/proc.c). Each is incremented at the same point as in Linux. Counters that are
  * never incremented are omitted.
  */
-import type { CounterCells, PendingCounters } from "./flow-cache/actions.ts";
+import type { PendingCounters } from "./flow-cache/actions.ts";
 import { rec } from "./flow-cache/recorder.ts";
 
 export const SNMP_TABLES = {
@@ -216,11 +216,12 @@ export const MIB_COUNT = MIB_IN_TOO_BIG + 1;
 
 /** A namespace, or one of its families. IPv6 has its own IP, ICMP and UDP counters under the same indices. */
 export interface MibOwner {
-  readonly mib: Float64Array;
+  /** The counters, for adding to them. Read them through `mib`. */
+  readonly mibCells: Float64Array;
 }
 
 /** Counts one packet (SNMP_INC_STATS). */
-export function snmpInc({ mib }: MibOwner, index: number): void {
+export function snmpInc({ mibCells: mib }: MibOwner, index: number): void {
   mib[index]++;
   if (rec !== null) rec.countShared(addPackets, mib, undefined, index);
 }
@@ -228,22 +229,18 @@ export function snmpInc({ mib }: MibOwner, index: number): void {
 /**
  * Adds `count` to a counter. This is not reported to the flow cache, so do not use it on a cacheable path.
  */
-export function snmpAdd({ mib }: MibOwner, index: number, count: number): void {
+export function snmpAdd({ mibCells: mib }: MibOwner, index: number, count: number): void {
   mib[index] += count;
 }
 
 function addPackets(mib: Float64Array, { packets }: PendingCounters, index: number): void {
   mib[index] += packets;
 }
-addPackets.cells = (counters: Float64Array, index: number): CounterCells => ({
-  counters,
-  packets: [index],
-  bytes: [],
-});
+addPackets.isFlushedOnRead = true;
 
 /** Updates a packet counter and its byte counter (SNMP_UPD_PO_STATS). */
 export function snmpUpdPo(
-  { mib }: MibOwner,
+  { mibCells: mib }: MibOwner,
   packetsIndex: number,
   octetsIndex: number,
   lenBytes: number,
@@ -257,8 +254,4 @@ function addPacketsAndOctets(mib: Float64Array, { packets, bytes }: PendingCount
   mib[indices >>> 16] += packets;
   mib[indices & 0xffff] += bytes;
 }
-addPacketsAndOctets.cells = (counters: Float64Array, indices: number): CounterCells => ({
-  counters,
-  packets: [indices >>> 16],
-  bytes: [indices & 0xffff],
-});
+addPacketsAndOctets.isFlushedOnRead = true;

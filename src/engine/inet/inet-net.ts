@@ -26,7 +26,7 @@ export interface NetProtocol {
 /** The common part of `Ipv4Net` and `Ipv6Net`. */
 export interface InetNet {
   readonly ns: NetNs;
-  readonly mib: Float64Array;
+  readonly mibCells: Float64Array;
   readonly protocols: (NetProtocol | null)[];
   readonly rules: FibRules;
   readonly neighbours: NeighTable;

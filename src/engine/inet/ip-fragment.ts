@@ -110,9 +110,9 @@ interface QueueOwner extends MibOwner {
   readonly sysctls: Pick<InetNet["sysctls"], "ipfragTime" | "ipfragHighThresh">;
 }
 
-/** IPv6 conntrack has its own settings, and counts only its timeouts (nf_conntrack_reasm.c). Nothing reads this `mib`. */
+/** IPv6 conntrack has its own settings, and counts only its timeouts (nf_conntrack_reasm.c). Nothing reads these counters. */
 export const NF_FRAG6: QueueOwner = {
-  mib: new Float64Array(MIB_COUNT),
+  mibCells: new Float64Array(MIB_COUNT),
   sysctls: { ipfragTime: 60, ipfragHighThresh: 4194304 },
 };
 

@@ -9,7 +9,7 @@ import {
   RTN_PROHIBIT,
   RTN_UNICAST,
 } from "../core/dst.ts";
-import type { CounterCells, PendingCounters } from "../core/flow-cache/actions.ts";
+import type { PendingCounters } from "../core/flow-cache/actions.ts";
 import { type FlowRecorder, rec } from "../core/flow-cache/recorder.ts";
 import { NF_ACCEPT, NF_INET_LOCAL_IN, NF_INET_PRE_ROUTING, nfHook } from "../core/hooks.ts";
 import { IFF_LOOPBACK, type NetDevice } from "../core/net-device.ts";
@@ -104,7 +104,7 @@ export function ipRcv(skb: Skb, dev: NetDevice): void {
 }
 
 /** Counts a packet, its bytes and the ECN codepoint of each segment. The four ECN counters are consecutive. */
-function countReceived({ mib }: NetNs, lenBytes: number, ecn: number, segs: number): void {
+function countReceived({ mibCells: mib }: NetNs, lenBytes: number, ecn: number, segs: number): void {
   mib[MIB.IpInReceives]++;
   mib[MIB.IpExtInOctets] += lenBytes;
   mib[MIB.IpExtInNoECTPkts + ecn] += segs;
@@ -116,11 +116,7 @@ function flushReceived(mib: Float64Array, { packets, bytes, extraSegs }: Pending
   mib[MIB.IpExtInOctets] += bytes;
   mib[MIB.IpExtInNoECTPkts + ecn] += packets + extraSegs;
 }
-flushReceived.cells = (counters: Float64Array, ecn: number): CounterCells => ({
-  counters,
-  packets: [MIB.IpInReceives, MIB.IpExtInNoECTPkts + ecn],
-  bytes: [MIB.IpExtInOctets],
-});
+flushReceived.isFlushedOnRead = true;
 
 function headerError(skb: Skb, reason: DropReason): void {
   snmpInc(skb.dev!.ns, MIB.IpInHdrErrors);

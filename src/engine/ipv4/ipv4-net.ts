@@ -66,7 +66,7 @@ interface Ipv4Parts {
 
 export class Ipv4Net implements InetNet {
   readonly ns: NetNs;
-  readonly mib: Float64Array;
+  readonly mibCells: Float64Array;
   /** Transport handlers, indexed by IP protocol number. */
   readonly protocols: (NetProtocol | null)[] = new Array<NetProtocol | null>(256).fill(null);
   /** Reusable flow keys: `fl4` for the current route lookup and the next one for the reverse path check. */
@@ -133,7 +133,7 @@ export class Ipv4Net implements InetNet {
   /** `first` is the state of the initial namespace, or null for that one. */
   constructor(ns: NetNs, first: Ipv4Net | null, parts: Ipv4Parts) {
     this.ns = ns;
-    this.mib = ns.mib;
+    this.mibCells = ns.mibCells;
     this.confAll = first?.confAll.copy() ?? new Ipv4Devconf();
     this.confDefault = first?.confDefault.copy() ?? new Ipv4Devconf();
     if (first === null) this.confDefault.acceptSourceRoute = 1;

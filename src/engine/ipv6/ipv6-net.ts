@@ -36,6 +36,8 @@ export class Ipv6Net implements InetNet {
   readonly prng: Prng;
   /** The counters of /proc/net/snmp6, indexed by `MIB`. */
   readonly mib = new Float64Array(MIB_COUNT);
+  /** No shared path defers these. */
+  readonly mibCells = this.mib;
   /** Transport handlers, indexed by next header. Their `err` receives ICMPv6 types and codes. */
   readonly protocols = new Array<NetProtocol | null>(256).fill(null);
   readonly sysctls = new Ipv6Sysctls();

@@ -3,7 +3,7 @@
  * namespace's hooks (iptable_raw.c, iptable_mangle.c, iptable_nat.c, iptable_filter.c).
  */
 
-import type { CounterCells, PendingCounters } from "../core/flow-cache/actions.ts";
+import type { PendingCounters } from "../core/flow-cache/actions.ts";
 import { type FlowRecorder, rec } from "../core/flow-cache/recorder.ts";
 import { tracedHeaders, traceHeaderChanges } from "../core/header-trace.ts";
 import {
@@ -235,23 +235,19 @@ function rareConditionsMatch(
 }
 
 function countHit(table: Table, slot: number, lenBytes: number): void {
-  const { counters } = table;
+  const { cells } = table;
   const at = 2 * slot;
-  counters[at]++;
-  counters[at + 1] += lenBytes;
+  cells[at]++;
+  cells[at + 1] += lenBytes;
   if (rec !== null) rec.countShared(countHits, table, lenBytes, slot);
 }
 
-function countHits({ counters }: Table, { packets, bytes }: PendingCounters, slot: number): void {
-  counters[2 * slot] += packets;
-  counters[2 * slot + 1] += bytes;
+function countHits({ cells }: Table, { packets, bytes }: PendingCounters, slot: number): void {
+  cells[2 * slot] += packets;
+  cells[2 * slot + 1] += bytes;
 }
 countHits.isInTrace = true;
-countHits.cells = ({ counters }: Table, slot: number): CounterCells => ({
-  counters,
-  packets: [2 * slot],
-  bytes: [2 * slot + 1],
-});
+countHits.isFlushedOnRead = true;
 
 /**
  * Reports the matched record `r` to the packet trace and the TRACE log. Linux has evaluated every record from `first`

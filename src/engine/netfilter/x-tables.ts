@@ -192,8 +192,8 @@ export class Table {
   readonly family: Family;
   /** Built-in chains in hook order, then user-defined chains by name. */
   readonly chains: Chain[] = [];
-  /** Packet and byte counts, by slot. */
-  counters = new Float64Array(32);
+  /** The array of {@link counters}, for adding to them. */
+  cells = new Float64Array(32);
   /** Null if the table must be recompiled. */
   compiled: CompiledTable | null = null;
   /** The table belongs to an imported host's second backend. Packets pass it, but `iptables` does not see it. */
@@ -222,6 +222,12 @@ export class Table {
 
   chain(name: string): Chain | undefined {
     return this.byName.get(name);
+  }
+
+  /** Packet and byte counts, by slot. */
+  get counters(): Float64Array {
+    this.ns.kernel.flowCache.shared.flushCounters();
+    return this.cells;
   }
 
   /** Inserts a user-defined chain after the built-in ones, in byte order of its name. */
@@ -279,7 +285,7 @@ export class Table {
     if (2 * slot === this.counters.length) {
       const counters = new Float64Array(4 * slot);
       counters.set(this.counters);
-      this.counters = counters;
+      this.cells = counters;
     }
     this.counters[2 * slot] = 0;
     this.counters[2 * slot + 1] = 0;
@@ -324,7 +330,8 @@ export class Table {
       this.chains.push(chain);
       this.byName.set(name, chain);
     }
-    this.counters = state.counters.slice();
+    this.ns.kernel.flowCache.shared.flushCounters();
+    this.cells = state.counters.slice();
     this.freeSlots.length = 0;
     this.freeSlots.push(...state.freeSlots);
     this.nextSlot = state.nextSlot;

@@ -30,7 +30,7 @@ interface Reading {
 const read = (queues: FragmentQueues): Reading => ({
   queues,
   memBytes: queues.memBytes,
-  datagrams: queues.net.mib[MIB.IpReasmOKs],
+  datagrams: queues.net.mibCells[MIB.IpReasmOKs],
 });
 
 function queuesOf({ ns }: NetDevice): FragmentQueues[] {

@@ -5,7 +5,6 @@ import {
   MIB_ICMP_IN,
   MIB_ICMP_OUT,
   MIB_IN_TOO_BIG,
-  type MibOwner,
   SNMP_TABLES,
   type SnmpTable,
 } from "../../engine/core/snmp.ts";
@@ -41,7 +40,7 @@ const ICMP_PER_LINE = 16;
 const RTO_MIN_MS = 200;
 const RTO_MAX_MS = 120_000;
 
-function tableCounters({ mib }: MibOwner, table: SnmpTable): SnmpEntry[] {
+function tableCounters({ mib }: Pick<NetNs, "mib">, table: SnmpTable): SnmpEntry[] {
   const first = MIB[`${table}${SNMP_TABLES[table][0]}` as keyof typeof MIB];
   return SNMP_TABLES[table].map((name, i) => [name, mib[first + i]]);
 }
@@ -56,7 +55,7 @@ function icmpRow(ns: NetNs): SnmpRow {
 }
 
 /** Returns the IcmpMsg rows, which list only the types that occurred, ICMP_PER_LINE to a row. */
-function icmpMsgRows({ mib }: MibOwner): SnmpRow[] {
+function icmpMsgRows({ mib }: Pick<NetNs, "mib">): SnmpRow[] {
   const seen: SnmpEntry[] = [];
   for (let type = 0; type < 256; type++)
     if (mib[MIB_ICMP_IN + type] > 0) seen.push([`InType${type}`, mib[MIB_ICMP_IN + type]]);

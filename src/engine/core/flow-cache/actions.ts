@@ -33,17 +33,10 @@ export class PendingCounters {
  */
 export interface Effect<T> {
   (target: T, pending: PendingCounters, arg: number): void;
-  /** Describes an effect that only adds to an array, so that a shared path need not call it. */
-  cells?(target: T, arg: number): CounterCells;
+  /** Whether it only adds to counters whose getter calls `SharedPaths.flushCounters`, so that a shared path can defer it. */
+  isFlushedOnRead?: boolean;
   /** Whether trace records show the counter, so that a traced packet cannot defer the effect. */
   isInTrace?: boolean;
-}
-
-/** The indexes in `counters` that count packets, and those that count bytes. */
-export interface CounterCells {
-  readonly counters: Float64Array;
-  readonly packets: readonly number[];
-  readonly bytes: readonly number[];
 }
 
 /** Reported effects in order, as parallel arrays. */

@@ -40,7 +40,7 @@ export class SharedPath {
     const { shape, headers, ident } = this;
     const { view } = skb;
     for (let i = 0; i < this.steps.length; i++) this.steps[i].commit!(probe, skb);
-    this.counters.count(skb.tail - skb.data, kernel.sim);
+    this.counters.count(skb.tail - skb.data, kernel);
     const arrived = l4Ports(view, shape.l4);
     if (shape.outer < 0) headers.setPorts(arrived, probe.ports, 0);
     else headers.setPorts(arrived, (probe.innerSport << 16) | probe.innerDport, probe.sport);
