@@ -16,7 +16,6 @@ import {
 import { ingressPaths } from "../../inspect/kubernetes/causes/ingress.ts";
 import { controlPaths } from "../../inspect/kubernetes/control-paths.ts";
 import { isLeftover, unprogrammedFault } from "../../inspect/kubernetes/intent.ts";
-import { builtCluster } from "../../lab/kubernetes/built.ts";
 import { type Frontend, isProbed, placeOf } from "../../lab/kubernetes/proxy-rules.ts";
 import {
   type Attachment,
@@ -80,7 +79,7 @@ export class ClusterCalls {
     this.nodes = nodes;
     this.altered = altered;
     this.hosts = underlayOf(cluster.lab);
-    this.hasApiServer = builtCluster(cluster.lab)?.members.length !== 0;
+    this.hasApiServer = cluster.built?.members.length !== 0;
     const all = nodes.flatMap((node) => node.frontends.filter(isProbed));
     const programmed = nodes.filter((node) => node.frontends.length > 0).length;
     // A frontend that few nodes have may be left over, so the others need not have it.
@@ -195,9 +194,8 @@ export class ClusterCalls {
   /** Returns where the program of an endpoint would run. A built lab starts its programs, and a router only passes calls on. */
   private placesOf(frontend: Frontend, address: number): NetNs[] {
     const { cluster } = this;
-    const { lab } = cluster;
+    const { lab, built } = cluster;
     const all = this.serversOf([{ address, port: 0 }]);
-    const built = builtCluster(lab);
     if (built === null)
       return all.filter(({ kernel: { name } }) => !isRouter(lab, name) || isInvented(lab, name));
     if (isApi(frontend)) return this.hasApiServer ? [] : all;
@@ -238,8 +236,7 @@ export class ClusterCalls {
   }
 
   private controlCalls(): Call[] {
-    const built = builtCluster(this.cluster.lab);
-    return (built === null ? [] : controlPaths(built)).map(({ from, peer, address, port }) =>
+    return controlPaths(this.cluster.built).map(({ from, peer, address, port }) =>
       directCall("control", `${port}/tcp`, from, peer.machine.hostNs, { protocol: "tcp", address, port }),
     );
   }
@@ -312,7 +309,7 @@ export class ClusterCalls {
 
   /** In IPVS mode, the nodes answer for external addresses. */
   private externalFrontends(): Frontend[] {
-    if (builtCluster(this.cluster.lab)?.settings.proxy !== "ipvs") return [];
+    if (this.cluster.built?.settings.proxy !== "ipvs") return [];
     return this.frontends
       .map(([any]) => any)
       .filter(

@@ -3,7 +3,6 @@
 import { type Cidr, parseCidr } from "../../engine/wire/address.ts";
 import type { ClusterState, NodeState } from "../../inspect/kubernetes/causes/cluster-state.ts";
 import { cidrText } from "../../kube/api/settings.ts";
-import { builtCluster } from "../../lab/kubernetes/built.ts";
 import type { Frontend } from "../../lab/kubernetes/proxy-rules.ts";
 import { type Attachment, contains, interfacesWith, matchingRoute } from "../../lab/network/underlay.ts";
 import { rangesOf, spansOf, subtract } from "../../lab/rules/ranges.ts";
@@ -19,17 +18,16 @@ export function entrancesFor(hosts: readonly Attachment[], node: NodeState, addr
   );
 }
 
-export const sourceRangesOf = ({ lab }: ClusterState, { service }: Frontend): Cidr[] => {
+export const sourceRangesOf = ({ built }: ClusterState, { service }: Frontend): Cidr[] => {
   const [namespace, name] = service.split("/");
-  const { loadBalancerSourceRanges = [] } =
-    builtCluster(lab)?.store.get("Service", namespace, name)?.spec ?? {};
+  const { loadBalancerSourceRanges = [] } = built?.store.get("Service", namespace, name)?.spec ?? {};
   const ranges = loadBalancerSourceRanges.flatMap((text) => parseCidr(text.trim()) ?? []);
   return ranges.some(({ prefixLen }) => prefixLen === 0) ? [] : ranges;
 };
 
 /** Returns the prefixes of pods and Services. */
 export function innerPrefixes(cluster: ClusterState): string[] {
-  const services = builtCluster(cluster.lab)?.settings.services;
+  const services = cluster.built?.settings.services;
   return [...cluster.podNetworks(), ...(services === undefined ? [] : [cidrText(services)])];
 }
 

@@ -22,7 +22,8 @@ export function nodePath(
 }
 
 /** Returns the path from each running node to each port that it needs on a running member. */
-export function controlPaths({ nodes, members }: Cluster): NodePath[] {
+export function controlPaths(cluster: Cluster | null): NodePath[] {
+  const { nodes = [], members = [] } = cluster ?? {};
   return nodes.flatMap((node) => {
     const ports = members.includes(node) ? [API_PORT, PEER_PORT] : [API_PORT];
     const peers = members.filter((peer) => peer !== node && peer.isRunning && node.isRunning);

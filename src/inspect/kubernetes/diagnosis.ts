@@ -73,10 +73,7 @@ export function kubernetesDiagnosis(lab: Lab): OrchestratorDiagnosis {
     missingRouteFault: (ns, address) => containerRouteFault(lab, ns, address, isGateway),
     lookupFault: serviceNameFault,
     moduleNeeds: (node, nodes) => kubernetesModuleNeeds(lab, node, nodes),
-    controlPaths() {
-      const cluster = builtCluster(lab);
-      return cluster === null ? [] : controlPaths(cluster);
-    },
+    controlPaths: () => controlPaths(builtCluster(lab)),
     restarts: (ns) => kubernetesRestarts(stateNow(), ns),
     fitOverlay: (vni, pathMtu) => fitFlannel(stateNow(), vni, pathMtu),
   };

@@ -4,7 +4,6 @@ import { protoName } from "../../engine/trace/comment.ts";
 import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
 import type { Cluster } from "../../kube/cluster.ts";
 import { type Endpoint as SliceEndpoint, servicePorts } from "../../kube/proxy/service-ports.ts";
-import { builtCluster } from "../../lab/kubernetes/built.ts";
 import { type Frontend, placeOf } from "../../lab/kubernetes/proxy-rules.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
@@ -76,8 +75,7 @@ function intendedFor(
   frontend: Frontend,
 ): ReturnType<typeof voted> {
   if (frontend.kind === "external" || frontend.endpoints.length === 0) return null;
-  const built = node.dump === undefined ? builtCluster(node.cluster.lab) : null;
-  return built === null ? voted(nodes, frontend) : declared(built, node, frontend);
+  return node.built === null ? voted(nodes, frontend) : declared(node.built, node, frontend);
 }
 
 /** An address that no pod has is the subject of another check. */
@@ -162,15 +160,12 @@ export function unprogrammedFault(node: NodeState): Fault | null {
 }
 
 /** Reports whether the API lacks a frontend or, in dumps, another node has its Service without it. */
-export function isLeftover(cluster: ClusterState, frontend: Frontend): boolean {
-  const built = builtCluster(cluster.lab);
-  if (built !== null) return declared(built, cluster.nodes[0], frontend) === null;
+export function isLeftover({ built, nodes }: ClusterState, frontend: Frontend): boolean {
+  if (built !== null) return declared(built, nodes[0], frontend) === null;
   const isSamePort = ({ service, portName, kind }: Frontend): boolean =>
     service !== "" &&
     service === frontend.service &&
     portName === frontend.portName &&
     kind === frontend.kind;
-  return cluster.nodes.some(
-    (node) => !node.frontendAt.has(placeOf(frontend)) && node.frontends.some(isSamePort),
-  );
+  return nodes.some((node) => !node.frontendAt.has(placeOf(frontend)) && node.frontends.some(isSamePort));
 }

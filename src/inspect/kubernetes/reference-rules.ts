@@ -3,7 +3,6 @@
 import { cidrText } from "../../kube/api/settings.ts";
 import { writeFlannelRules } from "../../kube/node/flannel.ts";
 import { iptablesProxy } from "../../kube/proxy/iptables.ts";
-import { builtCluster } from "../../lab/kubernetes/built.ts";
 import { proxyModeOf } from "../../lab/kubernetes/proxy-rules.ts";
 import { subnetText } from "../../lab/network/underlay.ts";
 import { discards } from "../../lab/rules/action.ts";
@@ -44,8 +43,7 @@ function dumpedProxy(node: NodeState): Reference[] {
 export function kubernetesReferences(cluster: ClusterState, name: string): Reference[] {
   const node = cluster.node(name);
   if (node === undefined) return [];
-  const { subnet, tunnel, dump } = node;
-  const built = dump === undefined ? builtCluster(cluster.lab) : null;
+  const { subnet, tunnel, built } = node;
   const [pods, ...others] = built ? [cidrText(built.settings.pods)] : cluster.podNetworks();
   const references = built
     ? [

@@ -6,7 +6,6 @@ import { hostPortsOf, type Pod } from "../../kube/api/pod.ts";
 import type { Workload } from "../../kube/api/schema.ts";
 import { type Cluster, isWorkload } from "../../kube/cluster.ts";
 import { podsOf } from "../../kube/control/workloads.ts";
-import { builtCluster } from "../../lab/kubernetes/built.ts";
 import { CONVERGE_S, disruptive, type Remedy, run, type Step, wait } from "../fix/remedy.ts";
 import type { ClusterState } from "./causes/cluster-state.ts";
 
@@ -35,8 +34,7 @@ export const rolloutRestart = (machine: string, object: string, workload: Worklo
   run("workload", machine, object, "kubectl", "rollout", "restart", ...workloadArguments(workload));
 
 /** A pod without a workload has no restart, since nothing would create it again. */
-export function kubernetesRestarts({ lab, nodes }: ClusterState, ns: NetNs): Remedy[] {
-  const cluster = builtCluster(lab);
+export function kubernetesRestarts({ built: cluster, nodes }: ClusterState, ns: NetNs): Remedy[] {
   if (cluster === null || nodes.length === 0) return [];
   const manager = nodes.find(({ member }) => member.isManager) ?? nodes[0];
   const workloads = cluster.store

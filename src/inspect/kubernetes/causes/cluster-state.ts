@@ -8,9 +8,10 @@ import { transitOf } from "../../../engine/trace/hops.ts";
 import type { Hop, Journey } from "../../../engine/trace/journey.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
-import { clusterOf } from "../../../kube/cluster.ts";
+import type { Cluster } from "../../../kube/cluster.ts";
 import { NODE_PREFIX_LEN } from "../../../kube/node/flannel.ts";
 import type { NodeDump } from "../../../lab/import/dump.ts";
+import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import { CONVENTIONS } from "../../../lab/kubernetes/conventions.ts";
 import {
   type Frontend,
@@ -71,7 +72,7 @@ export class NodeState {
     const fallback = this.dump === undefined ? member.address : (spec.nics[0]?.address ?? 0);
     this.address = (this.tunnel && vxlanOf(this.tunnel)!.cfg.local) || fallback;
     // IPVS stores no names or traffic policies, so a built node's kube-proxy provides them.
-    const built = clusterOf(machine);
+    const { built } = this;
     const planned = plannedFrontends(
       built?.settings.proxy === "ipvs" ? built.nodeOf(name)!.proxy.lastPorts : [],
     );
@@ -81,6 +82,11 @@ export class NodeState {
     });
     this.frontendAt = new Map(this.frontends.map((frontend) => [placeOf(frontend), frontend]));
     this.lostFrontends = [...planned.values()].filter((one) => !this.frontendAt.has(placeOf(one)));
+  }
+
+  /** The emulated cluster, unless this node was imported. */
+  get built(): Cluster | null {
+    return this.dump === undefined ? this.cluster.built : null;
   }
 
   get peers(): NodeState[] {
@@ -105,22 +111,22 @@ export class NodeState {
 
   /** Returns null unless the node has options of k3s. */
   private k3sUnit(): string | null {
-    const cluster = clusterOf(this.member.machine);
-    const config = cluster?.nodeOf(this.name)?.config ?? {};
-    if (cluster === null || !Object.values(config).some(Boolean)) return null;
-    return (cluster.settings.controlPlane ?? [cluster.nodes[0].name]).includes(this.name)
-      ? "k3s"
-      : "k3s-agent";
+    const { built, name } = this;
+    if (built === null || !Object.values(built.nodeOf(name)?.config ?? {}).some(Boolean)) return null;
+    return (built.settings.controlPlane ?? [built.nodes[0].name]).includes(name) ? "k3s" : "k3s-agent";
   }
 }
 
 export class ClusterState {
   readonly lab: Lab;
+  /** The emulated cluster with its API objects. Dumps have none. */
+  readonly built: Cluster | null;
   readonly nodes: readonly NodeState[];
   private readonly podsByAddress: ReadonlyMap<number, readonly Attachment[]>;
 
   constructor(lab: Lab, members: readonly ClusterNode[]) {
     this.lab = lab;
+    this.built = builtCluster(lab);
     this.nodes = members.map((member) => new NodeState(this, member));
     this.podsByAddress = Map.groupBy(
       this.nodes.flatMap(({ pods }) => pods),

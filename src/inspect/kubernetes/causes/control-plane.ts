@@ -13,7 +13,7 @@ import {
   type ServiceState,
   servicePorts,
 } from "../../../kube/proxy/service-ports.ts";
-import { builtCluster, selects } from "../../../lab/kubernetes/built.ts";
+import { selects } from "../../../lab/kubernetes/built.ts";
 import { isWaiting, silenceText, staleReason } from "../../../lab/kubernetes/node-contact.ts";
 import { cutFault, downLinkFault, stoppedMachineFault } from "../../causes/link.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
@@ -92,7 +92,7 @@ function silentNodeFault(cluster: Cluster, failure: Failure, port: ServicePort):
 }
 
 export function controlPlaneFault(state: ClusterState, failure: Failure): Fault | null {
-  const cluster = builtCluster(state.lab);
+  const cluster = state.built;
   if (cluster === null) return null;
   const { protocol } = failure.connection;
   for (const { hop } of state.visits(failure.request)) {

@@ -7,7 +7,6 @@ import type { Hop } from "../../../engine/trace/journey.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatCidr, formatIp4, formatMac, parseCidr } from "../../../engine/wire/address.ts";
 import { WIREGUARD_DEVICE } from "../../../kube/node/flannel-wireguard.ts";
-import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import {
   attachmentsIn,
   contains,
@@ -231,7 +230,7 @@ export function flannelFault(cluster: ClusterState, { journey, reason }: Failure
   const { hop, node } = visits[entry];
   const { saddr: source, daddr: destination } = hop.after;
   const peer = peerOf(hop)!;
-  if (node.dump === undefined && builtCluster(cluster.lab)?.settings.flannel === "wireguard")
+  if (node.built?.settings.flannel === "wireguard")
     return wireguardRouteFault(node, destination) ?? wireguardRouteFault(peer, node.subnet?.addr ?? source);
   // The other backends have no VXLAN device on any node.
   if ((node.tunnel ?? peer.tunnel) === undefined) return null;

@@ -6,7 +6,6 @@ import { labName } from "../../../kube/api/kinds.ts";
 import type { Store } from "../../../kube/api/store.ts";
 import { type IngressRoute, ingressRoutes, refusals, serversOf } from "../../../kube/control/ingress.ts";
 import { isIngressPod, isServiceLb } from "../../../kube/node/ingress-controller.ts";
-import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import type { Endpoint, Frontend } from "../../../lab/kubernetes/proxy-rules.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { shortList } from "../../../util/list-text.ts";
@@ -38,8 +37,7 @@ interface IngressPath {
 }
 
 /** Returns the connections that the Ingress objects of a built cluster ask its controller to make. */
-export function ingressPaths({ lab }: ClusterState): IngressPath[] {
-  const built = builtCluster(lab);
+export function ingressPaths({ built }: ClusterState): IngressPath[] {
   if (!built) return [];
   const { store, pods, services } = built;
   const controllers = pods.flatMap((pod) => (isIngressPod(pod) && !isServiceLb(pod) && pod.ns) || []);
@@ -73,7 +71,7 @@ function rulesText(store: Store, wanted: string): string {
 
 /** Explains a status 404 or 503 that comes from Traefik, and not from the application. */
 export function ingressFault(cluster: ClusterState, { request }: Failure): Fault | null {
-  const store = builtCluster(cluster.lab)?.store;
+  const store = cluster.built?.store;
   const { machine, after } = request.hops.at(-1)!;
   const refusal = store && refusals.get(store)?.get(`${after.src}:${after.sport}`);
   const node = cluster.node(machine);
@@ -96,7 +94,7 @@ export function ingressFault(cluster: ClusterState, { request }: Failure): Fault
 /** Traefik connects to endpoints directly, so no NAT rule names the Service whose targetPort is closed. */
 export function ingressTargetFault(cluster: ClusterState, { connection, reason }: Failure): Fault | null {
   const { at, address, dport: port } = connection;
-  const [built, node] = [builtCluster(cluster.lab), cluster.node(at.machine)];
+  const [built, node] = [cluster.built, cluster.node(at.machine)];
   if (
     reason !== "NO_SOCKET" ||
     node === undefined ||

@@ -2,7 +2,6 @@
 
 import { NF_INET_LOCAL_IN } from "../../../engine/core/hooks.ts";
 import { cidrHas, cidrText } from "../../../kube/api/settings.ts";
-import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import { dropText } from "../../../lab/rules/view.ts";
 import { acceptBeforeDrop } from "../../causes/firewall.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
@@ -15,7 +14,7 @@ export function inputPolicyFault(
   cluster: ClusterState,
   { packet, wire, machine, ns, rule }: Failure,
 ): Fault | null {
-  const [settings, node] = [builtCluster(cluster.lab)?.settings, cluster.node(machine)];
+  const [settings, node] = [cluster.built?.settings, cluster.node(machine)];
   if (settings?.proxy !== "ipvs" || node === undefined || ns !== node.ns) return null;
   if (rule?.hook !== NF_INET_LOCAL_IN || rule.conditions.length > 0) return null;
   if (!cidrHas(settings.pods, wire.saddr) || !cidrHas(settings.services, wire.daddr)) return null;

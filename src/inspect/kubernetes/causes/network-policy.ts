@@ -9,7 +9,6 @@ import {
   resolvePolicies,
 } from "../../../kube/control/network-policy.ts";
 import { nameHash, podChain } from "../../../kube/node/policy-rules.ts";
-import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import { DNS_PORT } from "../../causes/dns.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { dropObject } from "../../failure/object.ts";
@@ -67,9 +66,8 @@ function remediesOf(commands: readonly string[], machine: string, direction: Dir
   );
 }
 
-export function networkPolicyFault({ lab }: ClusterState, failure: Failure): Fault | null {
+export function networkPolicyFault({ built: cluster }: ClusterState, failure: Failure): Fault | null {
   const { journey, machine, connection, packet, rule } = failure;
-  const cluster = builtCluster(lab);
   // The chain of a pod also drops invalid packets, whatever the policies are.
   if (!cluster?.settings.networkPolicy || rule?.action !== "REJECT") return null;
   const { src, dst, saddr, daddr, dport } = journey.hops.at(-1)!.after;

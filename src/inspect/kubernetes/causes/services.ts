@@ -4,11 +4,9 @@ import { NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
 import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
-import { clusterOf } from "../../../kube/cluster.ts";
 import { isServiceLb } from "../../../kube/node/ingress-controller.ts";
 import { IPVS_DEVICE } from "../../../kube/proxy/ipvs/proxier.ts";
 import { dumpedNetns, dumpOf } from "../../../lab/dumped-netns.ts";
-import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import { staleReason, staleText } from "../../../lab/kubernetes/node-contact.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "../../../lab/kubernetes/proxy-rules.ts";
 import { type Listener, listenersOf, listenerText, realListenersOf } from "../../../lab/listeners.ts";
@@ -39,10 +37,9 @@ const SERVICE_PREFIX_LEN = 20;
 export type ServiceFault = Fault & { readonly warning?: string };
 
 /** Returns a clause about a built node that has missed updates, or null. */
-function staleness({ name, member }: NodeState): string | null {
-  const cluster = clusterOf(member.machine);
-  const node = cluster?.nodeOf(name);
-  const reason = node && staleReason(cluster!, node);
+function staleness({ name, built }: NodeState): string | null {
+  const node = built?.nodeOf(name);
+  const reason = node && staleReason(built!, node);
   return reason ? staleText(node, reason) : null;
 }
 
@@ -61,11 +58,9 @@ export function missingServiceFault(node: NodeState): Fault {
 
 /** Returns the Service of a frontend, if the lab was built from manifests. */
 export function manifestOf(node: NodeState, frontend: Frontend): ServiceManifest | undefined {
-  const { lab } = node.cluster;
-  const cluster = node.dump === undefined ? builtCluster(lab) : null;
   const [namespace, name] = frontend.service.split("/");
-  const service = cluster?.store.get("Service", namespace, name);
-  return service && new ServiceManifest(cluster!, service, node.name);
+  const service = node.built?.store.get("Service", namespace, name);
+  return service && new ServiceManifest(node.built!, service, node.name);
 }
 
 /** Explains a frontend for which a node has no endpoints. */
@@ -131,7 +126,7 @@ export function endpointFault(
     if (owner === undefined || interfacesWith(cluster.lab, address).length > 0) return null;
     const text = formatIp4(address);
     // The packet met earlier rules, so it proves nothing about kube-proxy.
-    if ((builtCluster(cluster.lab)?.network.latest?.timeNs ?? 0) > sentNs) {
+    if ((cluster.built?.network.latest?.timeNs ?? 0) > sentNs) {
       const message = `${node.name} sent the ${serviceText(frontend)} to ${text}, which no pod has now`;
       return fault("no-backend", objectAt(node.name, "service", frontend.service), message);
     }
@@ -146,7 +141,7 @@ export function endpointFault(
   const reachable = sockets.filter(({ addr }) => addr === 0 || addr === address);
   if (reachable.some((socket) => socket.port === servedPort(pod, frontend.protocol, port))) return null;
   const object = objectAt(pod.dev.ns, "socket", `${port}/${protocol}`);
-  if (builtCluster(cluster.lab)?.pods.some((one) => one.address === address && one.isTerminating)) {
+  if (cluster.built?.pods.some((one) => one.address === address && one.isTerminating)) {
     const message = `${podText(pod)} is terminating and no longer listens, but it is still an endpoint of the ${serviceText(frontend)}`;
     return fault("no-listener", object, message);
   }
@@ -324,7 +319,7 @@ export function serviceFault(cluster: ClusterState, failure: Failure): Fault | n
     const endpoint = { address: hop.after.daddr, port: hop.after.dport! };
     // A pod of ServiceLB passes the request on to the cluster IP, which a later hop looks up.
     const { ns } = cluster.podWith(endpoint.address)?.dev ?? {};
-    if (builtCluster(cluster.lab)?.pods.some((pod) => pod.ns === ns && isServiceLb(pod))) continue;
+    if (cluster.built?.pods.some((pod) => pod.ns === ns && isServiceLb(pod))) continue;
     const isUnclaimed = !packet.isReply && !wire.isTunnel && AT_DESTINATION.test(reason);
     return (
       staleFlowFault(failure, hop, frontend) ??

@@ -3,22 +3,20 @@
 import { wgOf } from "../../../engine/drivers/wireguard/device.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { WIREGUARD_DEVICE, WIREGUARD_PORT } from "../../../kube/node/flannel-wireguard.ts";
-import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import { lacksSession } from "../../causes/wireguard.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
-export function sharedEndpointFault({ lab }: ClusterState, failure: Failure): Fault | null {
+export function sharedEndpointFault({ built }: ClusterState, failure: Failure): Fault | null {
   const { machine, ns, packet } = failure;
-  const cluster = builtCluster(lab);
   const dev = ns?.device(WIREGUARD_DEVICE);
-  if (!lacksSession(failure) || cluster === null || dev === undefined) return null;
+  if (!lacksSession(failure) || built === null || dev === undefined) return null;
   const { at, outgoing, ends } = packet.path.stops.at(-1)!;
   if (!outgoing || at.name !== WIREGUARD_DEVICE) return null;
   const endpoint = wgOf(dev)?.allowedIps.find(ends.daddr)?.endpoint;
   if (endpoint?.port !== WIREGUARD_PORT) return null;
-  const nodes = cluster.nodes.filter(({ lease }) => lease.publicIp === endpoint.addr);
+  const nodes = built.nodes.filter(({ lease }) => lease.publicIp === endpoint.addr);
   const names = nodes.map(({ name }) => name);
   if (names.length < 2 || !names.includes(machine)) return null;
   const address = `${formatIp4(nodes[0].lease.publicIp)}:${WIREGUARD_PORT}`;
