@@ -113,8 +113,7 @@ function* checkNodes(
       ["services", "api", "published-ports", "tables"],
       skipped("no node has rules of kube-proxy, so no Service was checked", "use nodes that run kube-proxy"),
     );
-  const names = nodes.map(({ name }) => name);
-  const endpoints = checkEndpoints(cluster, names);
+  const endpoints = checkEndpoints(nodes);
   const members = nodes.map(({ member }) => member);
   const lost = checkLostRules(cluster.lab, altered, (name) => kubernetesReferences(cluster, name));
   yield { duty: "tables", scope: "whole", findings: lost, doubts: endpoints.doubts };
@@ -127,7 +126,7 @@ function* checkNodes(
   for (const duty of PROBED) yield { duty, scope: "unused" };
   if (endpoints.findings.length === 0) return;
   // kube-proxy may have been about to apply a change, for which the probes have left it time.
-  const { findings } = checkEndpoints(new ClusterState(cluster.lab, members), names);
+  const { findings } = checkEndpoints(new ClusterState(cluster.lab, members).nodes);
   const earlier = endpoints.findings.map(causeKey);
   yield {
     duty: "tables",

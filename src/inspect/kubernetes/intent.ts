@@ -131,11 +131,7 @@ export function strangerFault(
 }
 
 /** Checks that the cluster IPs and node ports of some nodes lead to all endpoints of their Services, and to no others. */
-export function checkEndpoints(
-  cluster: ClusterState,
-  names: readonly string[],
-): { findings: Mismatch[]; doubts: Doubt[] } {
-  const nodes = cluster.nodes.filter(({ name }) => names.includes(name));
+export function checkEndpoints(nodes: readonly NodeState[]): { findings: Mismatch[]; doubts: Doubt[] } {
   const findings: Mismatch[] = [];
   const doubts = new Map<string, Doubt>();
   for (const node of nodes)

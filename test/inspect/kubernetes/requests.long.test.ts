@@ -199,7 +199,7 @@ describe.each([
     ],
     ["another endpoint", endpoint("10.244.1.3")],
   ])("have %s", (_, line) => {
-    const { findings, doubts } = readAfter(line, (state) => checkEndpoints(state, ["n1", "n2", "n3"]));
+    const { findings, doubts } = readAfter(line, (state) => checkEndpoints(state.nodes));
     expect(doubts).toEqual([]);
     expect(findings).toMatchObject([{ ends: ["n1"], problem: "10.96.0.80:80/tcp has the wrong endpoints" }]);
     expectFaults(findings[0].cause, "no-backend on n1");

@@ -200,7 +200,7 @@ const leadsTo = (...hosts: number[]) =>
 const UNLABELLED = set(own, { labels: undefined });
 const [port] = servicePorts(cluster.services.find((one) => one.service.metadata.name === "web")!, n1);
 
-testFault("the endpoints of n1", () => checkEndpoints(state, ["n1"]).findings.map(({ cause }) => cause), [
+testFault("the endpoints of n1", () => checkEndpoints([n1]).findings.map(({ cause }) => cause), [
   ["lack a pod", /^n1 sends no request for the Service default\/web to n2\/pod-web\. /, leadsTo(9)],
   ["need no remote pod with a policy Local", "", leadsTo(9), set(port, { isInternalLocal: true })],
   ["need no pod with hints", "", leadsTo(9), set(port.endpoints[0], { hints: {} as never })],
@@ -211,7 +211,7 @@ testValue(
   "two dumps disagree",
   () =>
     given([leadsTo(2, 3), UNLABELLED, ...DUMPS], () =>
-      checkEndpoints(state, ["n1", "n2"]).doubts.map(({ what, remedy }) => `${what}: ${remedy}`),
+      checkEndpoints([n1, n2]).doubts.map(({ what, remedy }) => `${what}: ${remedy}`),
     ),
   [
     [
