@@ -61,6 +61,15 @@ export const isApi = ({ service, port }: Pick<Frontend, "service" | "port">): bo
 export const protocolOf = ({ protocol }: Frontend): Call["protocol"] =>
   protocol === IPPROTO_TCP ? "tcp" : "udp";
 
+/** Describes a frontend as one node receives it. A node port is at the node's own address. */
+const targetOn = (node: NodeState, frontend: Frontend): Omit<PublishedPort, "servers"> => ({
+  to: node.name,
+  what: `${frontend.service === "" ? "" : `Service ${frontend.service} at `}${frontendText(frontend)}`,
+  protocol: protocolOf(frontend),
+  address: frontend.address || node.address,
+  port: frontend.port,
+});
+
 export class ClusterCalls {
   private readonly cluster: ClusterState;
   private readonly nodes: readonly NodeState[];
@@ -218,15 +227,11 @@ export class ClusterCalls {
     if (unprogrammedFault(node) !== null) return [];
     return this.frontends.flatMap(([any]) => {
       const own = node.frontendAt.get(placeOf(any));
-      const { address, port, service, endpoints } = own ?? any;
+      const { service, endpoints } = own ?? any;
       if (any.kind !== kind || own?.endpoints.length === 0) return [];
       return {
         duty: isApi(any) ? "api" : "services",
-        to: node.name,
-        what: service === "" ? frontendText(any) : `Service ${service} at ${frontendText(any)}`,
-        protocol: protocolOf(any),
-        address: address || node.address,
-        port,
+        ...targetOn(node, own ?? any),
         servers: this.serversOf(endpoints),
         others: this.members.get(service)!,
         ...((endpoints.length === 1 ||
@@ -318,18 +323,8 @@ export class ClusterCalls {
       );
   }
 
-  private externalPort(frontend: Frontend, { name: to }: NodeState): PublishedPort {
-    const { service, address, port } = frontend;
-    const what = `Service ${service} at ${frontendText(frontend)}`;
-    return {
-      to,
-      what,
-      protocol: protocolOf(frontend),
-      address,
-      port,
-      servers: this.members.get(service)!,
-      maxConnections: 1,
-    };
+  private externalPort(frontend: Frontend, node: NodeState): PublishedPort {
+    return { ...targetOn(node, frontend), servers: this.members.get(frontend.service)!, maxConnections: 1 };
   }
 
   floatingPorts(): FloatingPort[] {

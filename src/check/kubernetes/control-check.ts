@@ -14,13 +14,10 @@ import { placeText } from "../../util/place-text.ts";
 import { type Finding, quorumAt } from "../duties/finding.ts";
 import { orderedPairs } from "../duties/focus.ts";
 
-const probeOf = (path: NodePath): NodePath & Probe => ({
-  ...path,
-  expect: (observed) => unanswered(path, observed),
-});
-
-export const nodeProbe = (...ends: Parameters<typeof nodePath>): NodePath & Probe =>
-  probeOf(nodePath(...ends));
+export function nodeProbe(...ends: Parameters<typeof nodePath>): NodePath & Probe {
+  const path = nodePath(...ends);
+  return { ...path, expect: (observed) => unanswered(path, observed) };
+}
 
 /** Returns the paths whose probes are lost. Virtual time passes. */
 export const lostPaths = (
@@ -65,7 +62,8 @@ export function etcdAddressWarnings(lab: Lab, { members }: Cluster): string[] {
 export function checkControlPlane(lab: Lab, cluster: Cluster): Finding[] {
   const findings: Finding[] = [];
   const roots = new Map<KubeNode, Fault>();
-  for (const { node, peer, port, loss } of lostPaths(lab, controlPaths(cluster).map(probeOf))) {
+  const probes = controlPaths(cluster).map(({ node, peer, port }) => nodeProbe(node, peer, port));
+  for (const { node, peer, port, loss } of lostPaths(lab, probes)) {
     const cause = loss.fault;
     roots.set(node, cause);
     const finding = pathFinding(node.name, peer.name, `${port}/tcp: ${loss.reason}`, cause);

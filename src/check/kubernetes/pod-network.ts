@@ -83,19 +83,17 @@ export function checkPodNetwork(
   // A full-size probe makes the nodes learn a path MTU, so those come last.
   for (const isFullSize of [false, true]) {
     const probes = pairs.map(([{ dev }, to]): PodProbe => {
-      const probe = {
+      const probe: PodProbe = {
         from: dev.ns,
         address: to.addr,
         proto: IPPROTO_TCP,
         port: DISCARD_PORT,
         ...(isFullSize && { lengthBytes: dev.mtu }),
-      };
-      return {
-        ...probe,
         to: to.machine,
         passes: ({ ns }) => ns === to.dev.ns,
         expect: (observed) => unanswered(probe, observed),
       };
+      return probe;
     });
     const isBroken = evidence.some(({ links }) => links !== undefined);
     const passed: Evidence = { duty: isFullSize ? "full-size" : "overlay", scope: "whole" };
