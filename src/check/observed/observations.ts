@@ -23,7 +23,7 @@ import {
   dumpedMembers,
   uncheckedNodeDoubts,
 } from "./dumped-members.ts";
-import { lostNodeAdvice, type PairEvidence, pairEvidence, rootOf } from "./inference.ts";
+import { lostNodeAdvice, rootOf } from "./inference.ts";
 import type { PathCoverage } from "./types.ts";
 import { COLLECT_PROBES, commonEnd, DESCRIBE, probeText } from "./wording.ts";
 
@@ -160,7 +160,6 @@ export function withObservations(lab: Lab, result: CheckResult): CheckResult {
   const observed = { ...all, comparisons };
   const refuted = refutedFindings(result.findings, comparisons);
   const kept = result.findings.filter((one) => !refuted.includes(one));
-  const between = (from: string, to: string): PairEvidence => pairEvidence(lab, members, from, to);
   const faults = faultsOutside(observed);
   const outside = faults.flatMap((group): Evidence[] => {
     for (const loss of group) if (kept.some((finding) => isDueTo(finding, loss))) accounted.add(loss.lost[0]);
@@ -168,10 +167,7 @@ export function withObservations(lab: Lab, result: CheckResult): CheckResult {
     if (losses.length === 0) return [];
     const judged = losses.map((loss) => ({
       loss,
-      root:
-        loss.criterion === "port"
-          ? rootOf([between(loss.from, loss.to), between(loss.to, loss.from)])
-          : undefined,
+      root: loss.criterion === "port" ? rootOf(lab, members, loss) : null,
     }));
     const findings = groupBy(judged, ({ root }) => (root ? objectId(root.cause.object) : "")).flatMap(
       (same) => findingsOf(same.map(({ loss }) => loss)).map((one) => ({ ...one, ...same[0].root })),
@@ -188,11 +184,7 @@ export function withObservations(lab: Lab, result: CheckResult): CheckResult {
       ? leftOver(lab, members, result.nodes)
       : []),
     ...modelDoubts(comparisons, refuted),
-    ...checkNodeStates(
-      members,
-      (name, by) => lostNodeAdvice(between(name, by), all.runs.has(name)),
-      absentHosts(lab.spec),
-    ),
+    ...checkNodeStates(members, (from, to) => lostNodeAdvice(lab, { from, to }), absentHosts(lab.spec)),
   ]);
   const links = result.links ?? result.findings.flatMap(({ link }) => link ?? []);
   const open = refuted.flatMap(({ link }) => (link ? pairOf(link) : []));

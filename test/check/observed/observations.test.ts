@@ -4,7 +4,6 @@ import type { CheckResult, Finding } from "../../../src/check/duties/finding.ts"
 import type { Comparison } from "../../../src/check/observed/compare.ts";
 import { observedIn } from "../../../src/check/observed/compare.ts";
 import { dumpedMembers, uncheckedNodeDoubts } from "../../../src/check/observed/dumped-members.ts";
-import { pairEvidence } from "../../../src/check/observed/inference.ts";
 import { coverageOf, probeDoubts, withObservations } from "../../../src/check/observed/observations.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
@@ -182,40 +181,6 @@ test.each<[string, string, Sections, string[]]>([
   ],
 ])("the cause beside %s", (_, row, sections, expected) => {
   expect(outline(observed([probe(row, {}, TO_B)], {}, sections))).toEqual(expected);
-});
-
-test.each<[Comparison[], Sections, object]>([
-  [[], {}, {}],
-  [[probe("control tcp 1 1 1"), probe("api tcp 2 1 1")], {}, { control: "all", isReached: true }],
-  [[probe("control tcp 1 1 1"), probe("api tcp 2 1 1 refused")], {}, { control: "some", isReached: true }],
-  [[probe("control tcp 1 2 1"), probe("overlay icmp 84 1 1")], {}, { control: "none" }],
-  [[probe("control tcp 1 1 1", { from: "far" }), probe("control tcp 1 1 1", { to: "far" })], {}, {}],
-  [[], membership("10.1.0.99"), { advertised: ip("10.1.0.99") }],
-  [[], membership(ADDRESSES.b), { advertised: ip("10.1.0.99") }],
-  [[], membership("10.1.0.77"), { advertised: ip("10.1.0.99"), seen: ip("10.1.0.77") }],
-  [
-    [],
-    { ...SILENT, "b membership": `self 2 ${ADDRESSES.b}` },
-    { advertised: ip(ADDRESSES.b), silentHop: ip(ADDRESSES.b) },
-  ],
-  [
-    [probe(NO_TCP, {}, { daddr: ip("198.51.100.7") })],
-    { "a neigh": neighbours("10.1.0.9 FAILED", "10.1.0.1 FAILED") },
-    { silentHop: ip("10.1.0.1") },
-  ],
-  [[probe(NO_TCP, {}, { ...TO_B, machine: "far" })], SILENT, {}],
-])("the evidence about the calls of a to b: %#", (probes, sections, expected) => {
-  const found = withSections(sections, () =>
-    withProbes(probes, () => pairEvidence(lab, dumpedMembers(lab.spec, ["a", "b"]), "a", "b")),
-  );
-  expect(found).toEqual({
-    from: "a",
-    to: "b",
-    advertised: null,
-    control: "unprobed",
-    isReached: false,
-    ...expected,
-  });
 });
 
 const REASSEMBLED = "counter after ReasmOKs 1";
