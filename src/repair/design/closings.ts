@@ -22,8 +22,8 @@ export interface Traffic {
   readonly flows: readonly Flow[];
   /** The probes of `flows` that pass: one for each pair that can call either way. */
   readonly passed: readonly Probed[];
-  /** Those of a new tunnel's outer flows. */
-  readonly outer: readonly Probed[];
+  /** The tunnel that the plan adds, with the probes of its outer flows. */
+  readonly tunnel: { readonly device: string; readonly calls: readonly Probed[] } | null;
 }
 
 /** The flows to one node. */
@@ -84,6 +84,12 @@ function entersAt(lab: Lab, { gateway, inside, outside }: Crossing, { flow, path
   );
 }
 
+/** Returns the change that does `what` on the machines of some steps; none without a step. */
+function changeOf(steps: readonly Step[], what: string, note?: string): Change[] {
+  const machines = shortList(distinct(steps.map(({ machine }) => machine)).sort());
+  return steps.length === 0 ? [] : [{ title: `On ${machines}, ${what}`, steps, note }];
+}
+
 /** Without any tunnel, an entry stays as long as the node uses its port at all. */
 function gatewayChanges(lab: Lab, nodes: readonly Inbound[]): Change[] {
   const entries = nodes.flatMap((inbound) => {
@@ -97,13 +103,12 @@ function gatewayChanges(lab: Lab, nodes: readonly Inbound[]): Change[] {
         .map((port) => ({ crossing, port }));
     });
   });
-  if (entries.length === 0) return [];
   const steps = groupBy(entries, ({ crossing }) => crossing.gateway).flatMap((group) => {
     const closing = group.map(({ crossing, port }) => closingEntry(lab, crossing, port));
     return setGateway(group[0].crossing.gateway, "open", closing.join(","));
   });
   const ports = portLabels(entries.map(({ port }) => port));
-  return [{ title: `On ${machinesOf(steps)}, close the unused ${ports}`, steps }];
+  return changeOf(steps, `close the unused ${ports}`);
 }
 
 const vxlanAddress = ({ name }: Position, flows: readonly Flow[]): number | undefined =>
@@ -125,31 +130,21 @@ function tunnelChanges(lab: Lab, nodes: readonly Inbound[], { before, flows }: T
   });
   const steps = closed.flatMap((one) => one.steps);
   const ports = portLabels(closed.flatMap(({ shut }) => shut));
-  return steps.length === 0
-    ? []
-    : [{ title: `On ${machinesOf(steps)}, close ${ports} outside the tunnel`, steps }];
+  return changeOf(steps, `close ${ports} outside the tunnel`);
 }
 
-const machinesOf = (steps: readonly Step[]): string =>
-  shortList(distinct(steps.map(({ machine }) => machine)).sort());
-
 /** Returns the UDP ports on which a machine listens only because of the plan. */
-function addedPorts(lab: Lab, name: string, { before, flows }: Traffic, device: string | undefined): Port[] {
+function addedPorts(lab: Lab, name: string, { before, flows, tunnel }: Traffic): Port[] {
   const known = new Set(before.map(portLabel));
-  const dev = device === undefined ? undefined : lab.machine(name).hostNs.device(device);
-  if (dev !== undefined) return [{ protocol: "udp", port: wgOf(dev)!.port }];
+  const dev = tunnel && lab.machine(name).hostNs.device(tunnel.device);
+  if (dev) return [{ protocol: "udp", port: wgOf(dev)!.port }];
   const incoming = flows.filter(({ to, protocol }) => to === name && protocol === "udp");
   return distinct(incoming, portLabel).filter((flow) => !known.has(portLabel(flow)));
 }
 
 /** Admits only the peers to the ports that the plan adds on machines with public addresses of their own. */
-function guardChanges(
-  lab: Lab,
-  positions: Positions,
-  traffic: Traffic,
-  device: string | undefined,
-): Change[] {
-  const probes = (device === undefined ? traffic.passed : traffic.outer).filter(
+function guardChanges(lab: Lab, positions: Positions, traffic: Traffic): Change[] {
+  const probes = (traffic.tunnel?.calls ?? traffic.passed).filter(
     ({ flow }) => flow.protocol === "udp" && !isIp6(flow.address),
   );
   const guarded = [...positions.values()]
@@ -159,36 +154,22 @@ function guardChanges(
         if (flow.to === name) return { name: flow.from, address: path!.stops.at(-1)!.ends.saddr };
         return flow.from === name ? { name: flow.to, address: flow.address } : [];
       });
-      const ports = peers.length === 0 ? [] : addedPorts(lab, name, traffic, device);
+      const ports = peers.length === 0 ? [] : addedPorts(lab, name, traffic);
       const senders = peers.map(({ address }) => address);
       return ports.length === 0 ? [] : { peers, ports, steps: onlyFrom(name, senders, ports) };
     });
-  if (guarded.length === 0) return [];
   const steps = guarded.flatMap((one) => one.steps);
-  return [
-    {
-      title: `On ${machinesOf(steps)}, admit only the peers to ${portLabels(guarded.flatMap(({ ports }) => ports))}`,
-      steps,
-      note: addressNote(
-        positions,
-        guarded.flatMap(({ peers }) => peers.map(({ name }) => name)),
-      ),
-    },
-  ];
+  const ports = portLabels(guarded.flatMap((one) => one.ports));
+  const admitted = guarded.flatMap(({ peers }) => peers.map(({ name }) => name));
+  return changeOf(steps, `admit only the peers to ${ports}`, addressNote(positions, admitted));
 }
 
-/** `device` is the tunnel that the plan adds. */
-export function closingsOf(
-  lab: Lab,
-  positions: Positions,
-  traffic: Traffic,
-  device: string | undefined,
-): Change[] {
+export function closingsOf(lab: Lab, positions: Positions, traffic: Traffic): Change[] {
   const nodes = distinct(traffic.flows.map(({ to }) => to)).map((name) =>
     inboundOf(positions.get(name)!, traffic),
   );
   return [
-    ...guardChanges(lab, positions, traffic, device),
+    ...guardChanges(lab, positions, traffic),
     ...gatewayChanges(lab, nodes),
     ...tunnelChanges(lab, nodes, traffic),
   ];

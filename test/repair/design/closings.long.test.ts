@@ -72,10 +72,10 @@ function closed({ before = DIRECT, flows, unprobed = [], isNewTunnel, ...setup }
     lab,
     flows.filter((one) => !unprobed.includes(one)),
   );
-  const outer = probeFlows(lab, isNewTunnel ? [flowOf(`b a ${A} 51820/udp`)] : []);
-  return closingsOf(lab, positions, { before, flows, passed, outer }, isNewTunnel && "wg0").flatMap(
-    changeLines,
-  );
+  const tunnel = isNewTunnel
+    ? { device: "wg0", calls: probeFlows(lab, [flowOf(`b a ${A} 51820/udp`)]) }
+    : null;
+  return closingsOf(lab, positions, { before, flows, passed, tunnel }).flatMap(changeLines);
 }
 
 const group = (keys: string): string => `nat: { public: { b: ${PUBLIC_B} }, ${keys} }`;
