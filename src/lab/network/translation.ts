@@ -27,8 +27,12 @@ import {
 export const ANYWHERE = parseIp4("198.19.255.1")!;
 
 /** Returns the address by which a router sends to the internet. One without a default route uses a public or its last one. */
-function exitOf(lab: Lab, router: string): Attachment | undefined {
-  const own = underlayOf(lab).filter(({ machine }) => machine === router);
+export function exitOf(
+  lab: Lab,
+  router: string,
+  among: readonly Attachment[] = underlayOf(lab),
+): Attachment | undefined {
+  const own = among.filter(({ machine }) => machine === router);
   const exit = gatewayOn(lab, router)?.outside ?? routeTo(lab.machine(router).hostNs, ANYWHERE)?.dst.dev;
   return own.find(({ dev }) => dev === exit) ?? own.find(({ addr }) => !isPrivate(addr)) ?? own.at(-1);
 }

@@ -2,7 +2,7 @@
 
 import { mayOpen } from "../../inspect/failure/machine-owner.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { ANYWHERE } from "../../lab/network/translation.ts";
+import { ANYWHERE, exitOf } from "../../lab/network/translation.ts";
 import {
   type Attachment,
   applianceOn,
@@ -91,12 +91,7 @@ function crossingAt(lab: Lab, gateway: string, own: readonly Attachment[], insid
         rule.nat?.minAddr === inside && lab.orchestrators.isControlPort(onlyValue(rule, "dport") ?? 0),
     );
   if (preset === null && !isNatGateway(lab, gateway) && !isAdvertised(lab, own) && !forwards()) return null;
-  const exit = preset?.outside ?? routeTo(hostNs, ANYWHERE)?.dst.dev;
-  const shared = (
-    own.find(({ dev }) => dev === exit) ??
-    own.find(({ addr }) => !isPrivate(addr)) ??
-    own.at(-1)!
-  ).addr;
+  const shared = exitOf(lab, gateway, own)!.addr;
   const settings = applianceOn(lab, gateway)?.settings;
   const dedicated =
     settings === undefined
