@@ -48,6 +48,22 @@ function failureText({ program, pool, servers }: BackendFailure, place: string):
   return named.length === 0 ? start : `${start}: ${named.join("; ")}`;
 }
 
+/** Returns the first known fault among the connections that the receivers of some requests have opened, and that failed. */
+export function upstreamFault(
+  diagnoser: Diagnoser,
+  requests: readonly Observed[],
+  all: readonly Observed[],
+  limit: number,
+): Fault | undefined {
+  return new Set(requests.flatMap((request) => openedFor(diagnoser.lab, request, all)))
+    .values()
+    .map(asFailed)
+    .filter(({ keyPacket, outcome }) => keyPacket >= 0 && outcome !== "lossy")
+    .take(limit)
+    .map((one) => diagnoser.faultOf(one))
+    .find(isKnown);
+}
+
 /** Returns the fault that kept a proxy from its servers, if the kernel or the packets show one. */
 function rootFault(diagnoser: Diagnoser, request: Observed, { servers }: BackendFailure): Fault | undefined {
   const { lab, observed } = diagnoser;
@@ -64,12 +80,7 @@ function rootFault(diagnoser: Diagnoser, request: Observed, { servers }: Backend
   const known =
     ns && unrouted && firstResult(diagnoser.diagnoses, (one) => one.missingRouteFault?.(ns, unrouted.addr));
   if (known) return diagnoser.faultOfDelivered(request, () => known)!;
-  return openedFor(lab, request, observed)
-    .map(asFailed)
-    .filter(({ keyPacket, outcome }) => keyPacket >= 0 && outcome !== "lossy")
-    .slice(0, MAX_UPSTREAMS)
-    .map((one) => diagnoser.faultOf(one))
-    .find(isKnown);
+  return upstreamFault(diagnoser, [request], observed, MAX_UPSTREAMS);
 }
 
 /** Explains a connection whose receiver is a proxy that has recorded a failure for it; otherwise returns null. */

@@ -4,7 +4,6 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { firstResult } from "../../util/first-result.ts";
 import { distinct } from "../../util/group-by.ts";
-import { placeText } from "../../util/place-text.ts";
 import { staleEntryFault } from "../causes/conntrack.ts";
 import { isFragmentationNeeded } from "../causes/mtu.ts";
 import { proxyProtocolFault } from "../causes/proxy-protocol.ts";
@@ -16,7 +15,7 @@ import { isBroken } from "../failure/outcome.ts";
 import { asFailed, type Diagnoser, type Observed, stage } from "./diagnoser.ts";
 import { localPortFault, nameFault, unsentFault } from "./no-connection.ts";
 import { backendFailureOf, withUpstreams } from "./ownership.ts";
-import { proxyBackendFault } from "./proxy-backend.ts";
+import { proxyBackendFault, upstreamFault } from "./proxy-backend.ts";
 import {
   asFollowed,
   hasWaited,
@@ -100,24 +99,6 @@ function failedConnections(
   return ranks.find((rank) => rank.length > 0) ?? [];
 }
 
-/** Finds why a proxy has not answered a stalled connection, among the connections that the proxy opened. */
-function upstreamFault(
-  diagnoser: Diagnoser,
-  requests: readonly Observed[],
-  failed: readonly Observed[],
-): Fault | undefined {
-  const proxies = failed
-    .filter(({ outcome }) => isBroken(outcome))
-    .map(({ packets }) => placeText(packets[0].path.stops.at(-1)!.at));
-  return requests
-    .filter(({ connection }) => proxies.includes(placeText(connection.at)))
-    .map(asFailed)
-    .filter(isConclusive)
-    .slice(0, MAX_CONNECTIONS)
-    .map((one) => diagnoser.faultOf(one))
-    .find(isKnown);
-}
-
 /** Finds a request that lost no packet, but reached the wrong socket or a server that rejects its first bytes. */
 function deliveredFault(diagnoser: Diagnoser, requests: readonly Observed[], client: Caller): Fault | null {
   const { machine, hasFailed } = client;
@@ -155,13 +136,14 @@ export function requestFaults(diagnoser: Diagnoser, { client, own, earlier, othe
   if (known.length > 0) return known;
   // A proxy passes on the error of the next one, so the last record is the nearest to the cause.
   const proxied = requests.findLast((one) => backendFailureOf(lab, one) !== undefined);
+  const broken = failed.filter(({ outcome }) => isBroken(outcome));
   const all = [...earlier, ...own];
   const other =
     localPortFault(lab, client) ??
     nameFault(diagnoser, all, client) ??
     deliveredFault(diagnoser, requests, client) ??
     (proxied && proxyBackendFault(diagnoser, proxied)) ??
-    upstreamFault(diagnoser, requests, failed) ??
+    upstreamFault(diagnoser, broken, requests, MAX_CONNECTIONS) ??
     faults[0] ??
     (client.hasFailed ? queuedFault(diagnoser, own) : null) ??
     unsentFault(diagnoser, all, client);
