@@ -176,13 +176,12 @@ function selectsSources({ rule, wire }: Failure): boolean {
 
 /** Reports whether a node dropped a request for one of the cluster's services, which have other clients too. */
 function isForService(failure: Failure): boolean {
-  const { lab, nodes, machine, wire, packet, journey } = failure;
+  const { lab, nodes, machine, wire, packet, lastHop } = failure;
   const node = nodes.find(({ name }) => name === machine);
   if (node === undefined || wire.isTunnel || packet.isReply || clusterUse(failure) !== "") return false;
-  const hop = journey.hops.at(-1)!;
   const isInner = interfacesWith(lab, wire.daddr).some(({ dev }) => dev.ns.name !== "host");
   const isOwn = addressesIn(node.machine.hostNs).some(({ addr }) => addr === wire.daddr);
-  return isInner || (isOwn && dnatTargets(node.machine.hostNs, hop, protocolOf(wire)).length > 0);
+  return isInner || (isOwn && dnatTargets(node.machine.hostNs, lastHop, protocolOf(wire)).length > 0);
 }
 
 /** Returns the remedy for a policy in a container whose firewall admits nothing of its own, and so was not designed. */
@@ -198,7 +197,7 @@ function policyRemedies({ lab, nodes, machine, wire, rule }: Failure): Remedy[] 
 
 /** Returns the published port that a host has translated. Its other containers may listen on the same inner port. */
 function calledPortOf(failure: Failure): number | undefined {
-  const hop = failure.journey.hops.at(-1)!;
+  const hop = failure.lastHop;
   const chain = ruleAt(hop, "DNAT")?.chain ?? "";
   const isPublished = failure.lab.orchestrators.conventions.some(
     ({ publishing }) => publishing?.natChain === chain,
@@ -229,20 +228,19 @@ function betweenContainers(failure: Failure): Traffic[] {
 }
 
 /** Reports whether an exception must admit only what the router has translated. ufw and firewalld cannot match that. */
-function isOnlyForwarded({ lab, nodes, ns, journey, rule }: Failure): boolean {
-  const hop = journey.hops.at(-1)!;
+function isOnlyForwarded({ lab, nodes, ns, lastHop, rule }: Failure): boolean {
   if (!ns || !actsAsHost(lab, ns) || rule === undefined || isFirewallds(rule) || isUfws(rule)) return false;
-  const forward = ruleAt(hop, "DNAT");
-  const called = interfacesWith(lab, hop.before.daddr).find(({ dev }) => dev.ns === ns);
+  const forward = ruleAt(lastHop, "DNAT");
+  const called = interfacesWith(lab, lastHop.before.daddr).find(({ dev }) => dev.ns === ns);
   const isOwn = forward !== undefined && !lab.orchestrators.managesRules(forward.chain);
-  const isHairpin = called !== undefined && called.dev.name !== hop.interfaces[0];
+  const isHairpin = called !== undefined && called.dev.name !== lastHop.interfaces[0];
   // The nodes of a cluster also call each other without that forward.
   return isOwn && (isHairpin || nodes.length === 0);
 }
 
 /** Such a packet arrives on the outer interface, where anybody can send one with the same addresses. */
 function isDecrypted(failure: Failure): boolean {
-  const tunnel = failure.journey.hops.at(-1)!.decisions.findLast((one) => one.kind === "tunnel");
+  const tunnel = failure.lastHop.decisions.findLast((one) => one.kind === "tunnel");
   const isInbound =
     failure.rule?.hook !== NF_INET_LOCAL_OUT && tunnel?.type === "esp" && tunnel.action === "decap";
   return isInbound && !failure.wire.isTunnel && clusterUse(failure) === "";
@@ -350,13 +348,12 @@ function discoveryTraffic({ lab, ns }: Failure): Traffic[] {
 }
 
 /** Returns the user's bridge whose frame br_netfilter has passed to the forward policy of the IP firewall. */
-function filteredBridge({ lab, ns, journey, rule }: Failure): NetDevice | undefined {
+function filteredBridge({ lab, ns, lastHop, rule }: Failure): NetDevice | undefined {
   if (rule?.number !== 0 || rule.hook !== NF_INET_FORWARD) return undefined;
   if (rule.origin.tool === "nft" && rule.origin.chain.table.family === "bridge") return undefined;
-  const hop = journey.hops.at(-1)!;
-  const bridge = ns?.device(hop.interfaces[0])?.master;
+  const bridge = ns?.device(lastHop.interfaces[0])?.master;
   if (bridge?.ops.kind !== "bridge" || lab.orchestrators.isContainerBridge(bridge)) return undefined;
-  return hasDecision(hop, "route") || hasDecision(hop, "nat") ? undefined : bridge;
+  return hasDecision(lastHop, "route") || hasDecision(lastHop, "nat") ? undefined : bridge;
 }
 
 const UFW_HOST_CHAINS = /^ufw.*-(input|output)$/;
@@ -366,11 +363,11 @@ const hasRuntime = (lab: Lab, ns: NetNs): boolean =>
   ns.devices().some((dev) => lab.orchestrators.isContainerBridge(dev));
 
 /** Returns the match for a subnet whose way to the internet only that policy has closed. */
-function wayOut({ lab, wire, packet, journey, rule }: Failure): Traffic | undefined {
+function wayOut({ lab, wire, packet, lastHop, rule }: Failure): Traffic | undefined {
   if (rule?.number !== 0 || rule.hook !== NF_INET_FORWARD || !hasRuntime(lab, rule.ns)) return undefined;
   const link = attachmentsLike(rule.ns, wire.saddr).find((own) => contains(own, wire.saddr));
   const output = routeTo(rule.ns, wire.daddr)?.dst.dev.name;
-  const called = journey.hops.at(-1)!.before.daddr;
+  const called = lastHop.before.daddr;
   const isOutbound = !packet.isReply && isPrivate(wire.saddr) && ![called, wire.daddr].some(isPrivate);
   if (!link || !output || !isOutbound || lab.orchestrators.isContainerBridge(link.dev)) return undefined;
   return {

@@ -59,8 +59,7 @@ export function ipTunnelFault(failure: Failure): Fault | null {
 
 /** A tunnel drops the inner packet if the outer one would have no route. */
 function unroutedRemoteFault(failure: Failure): Fault | null {
-  const dev = failure.ns?.device(failure.journey.fate.interface ?? "");
-  const tunnel = dev && ipTunnelOf(dev);
+  const tunnel = failure.dev && ipTunnelOf(failure.dev);
   if (!tunnel || tunnel.parms.remote === 0 || routeTo(tunnel.net, tunnel.parms.remote) !== null) return null;
   const found = missingRouteFault(failure, tunnel.net, tunnel.parms.remote);
   return {

@@ -256,9 +256,9 @@ function secondAddress({ lab, request }: Failure, outside: Attachment): Remedy[]
 
 /** Returns the remedies for a NAT rule that has no free source port. */
 export function morePorts(failure: Failure): Remedy[] {
-  const { ns, journey, wire } = failure;
+  const { ns, lastHop, wire } = failure;
   if (ns === undefined) return [];
-  const rule = rulesAt(journey.hops.at(-1)!).findLast(isSourceNat);
+  const rule = rulesAt(lastHop).findLast(isSourceNat);
   const ports = { minPort: 1024, maxPort: 65535 };
   const wider = rule?.nat?.minPort ? [remedy(natReplacement(rule, ports))] : [];
   const outside = attachmentsLike(ns, wire.daddr).find(({ dev }) => dev === routeTo(ns, wire.daddr)?.dst.dev);

@@ -53,7 +53,7 @@ export function noListenerFault(failure: Failure): Fault | null {
     actsAsHost(lab, ns) &&
     actsAsRouter(lab, ns) &&
     journey.hops.length > 1 &&
-    !changesDestination(journey.hops.at(-1)!);
+    !changesDestination(failure.lastHop);
   const message = `Nothing listens on ${portText(wire)} of ${placeText(journey.fate)}${isIp6(wire.daddr) ? " over IPv6" : ""}${isUnforwarded ? ", and no rule of that router forwards it" : ""}${detail}${origin || ""}`;
   return { ...fault("no-listener", object, message), lacksServer: true };
 }

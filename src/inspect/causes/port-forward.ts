@@ -229,8 +229,8 @@ export function retargetForward({ lab, journey, wire }: Failure, address: number
 
 /** Finds a router that forwards a port of the cluster to an address which is no node's, where the packet is then lost. */
 export function strayForwardFault(failure: Failure): Fault | null {
-  const { lab, nodes, reason, wire, packet, journey, machine } = failure;
-  const { before, after } = journey.hops.at(-1)!;
+  const { lab, nodes, reason, wire, packet, lastHop, machine } = failure;
+  const { before, after } = lastHop;
   const node = nodes.find((one) => advertises(one, before.daddr));
   const isLost = reason === "NETFILTER_DROP" || reason.startsWith("NEIGH_");
   if (!isLost || wire.isTunnel || packet.isReply || before.dst === after.dst) return null;
@@ -242,7 +242,7 @@ export function strayForwardFault(failure: Failure): Fault | null {
   const message = `${machine} forwards ${portText(wire)} to ${after.dst}, but ${node.name} has the address ${formatIp(own.addr)}`;
   const remedies = retargetForward(failure, own.addr, before.dport!);
   return {
-    ...fault("nat-no-mapping", translatorAt(journey.hops.at(-1)!, "DNAT"), message, remedies),
+    ...fault("nat-no-mapping", translatorAt(lastHop, "DNAT"), message, remedies),
     isFromCluster: true,
   };
 }

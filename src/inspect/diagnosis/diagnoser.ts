@@ -208,13 +208,13 @@ export class Diagnoser implements DiagnosisContext {
   /** Keeps the diagnosis of control traffic from asking for itself. */
   private isInControl = false;
   private isInUnderlay = false;
-  private readonly capture: Pick<Failure, "recorder" | "nics" | "isProbe">;
+  private readonly common: Pick<Failure, "lab" | "nodes" | "diagnoses" | "recorder" | "nics" | "isProbe">;
 
   constructor(lab: Lab, recorder: Recorder, { isProbe = false, nics = nicsOf(lab) }: Options = {}) {
     this.lab = lab;
-    this.capture = { recorder, nics, isProbe };
     this.nodes = lab.orchestrators.nodes();
     this.diagnoses = diagnosesOf(lab);
+    this.common = { lab, nodes: this.nodes, diagnoses: this.diagnoses, recorder, nics, isProbe };
     this.live = liveTraces(lab.pool);
     const all = connectionsOf(recorder, waitingPaths(lab.pool, lab.sim.now))
       .filter(({ packets }) => !packets.every(({ summary }) => isIcmpError(summary)))
@@ -240,23 +240,22 @@ export class Diagnoser implements DiagnosisContext {
     );
     const arp = this.arpOf(failure);
     // ARP is the first traffic to find that a tunnel is broken. Neighbour discovery also passes the firewall.
-    const isLost =
-      arp && found.code === "no-neighbour" && (arp.failure.wire.isTunnel || isFiltered(arp.failure));
-    const root = (isLost ? firstFault(DETECTORS, arp.failure) : null) ?? withArpProxy(found, arp?.failure);
+    const isLost = arp && found.code === "no-neighbour" && (arp.wire.isTunnel || isFiltered(arp));
+    const root = (isLost ? firstFault(DETECTORS, arp) : null) ?? withArpProxy(found, arp);
     return {
       ...ownSideFirst(this.lab, forRealHosts(this.lab, root), observed.connection.at.machine),
       connection: connectionId(observed.connection),
       evidence: [...evidenceOf(failure, root), ...root.evidence, ...restartEvidence(this.lab, root)],
       trails: [
         this.trailOf(observed, failure),
-        ...(arp === null ? [] : [this.trailOf(arp.observed, isLost ? arp.failure : null)]),
+        ...(arp === null ? [] : [this.trailOf(arp, isLost ? arp : null)]),
         ...(root.trails ?? []).map((trail) => ({ ...trail, isCarrier: true })),
       ],
     };
   }
 
   /** Returns the ARP exchange that a packet waited for in vain, or null. */
-  private arpOf({ journey: { fate } }: Failure): { observed: Observed; failure: Failure } | null {
+  private arpOf({ journey: { fate } }: Failure): Failure | null {
     const isHere = (at?: Place | null): boolean => at?.machine === fate.machine && at.netns === fate.netns;
     const observed =
       this.arp.findLast(({ connection: { at, target } }) => target === fate.nextHop && isHere(at)) ??
@@ -265,8 +264,7 @@ export class Diagnoser implements DiagnosisContext {
         ({ connection: { protocol, source }, packets, keyPacket }) =>
           protocol === "ndp" && source === fate.nextHop && isHere(packets[keyPacket]?.path.end?.place),
       );
-    if (observed === undefined) return null;
-    return { observed, failure: this.failureOf({ ...observed, keyPacket: Math.max(0, observed.keyPacket) }) };
+    return observed ? this.failureOf({ ...observed, keyPacket: Math.max(0, observed.keyPacket) }) : null;
   }
 
   /** Returns the fault that `detect` finds in a connection that lost no packet, or null. */
@@ -283,8 +281,7 @@ export class Diagnoser implements DiagnosisContext {
   }
 
   /** Returns what was observed of a connection. `failure` is null if no packet explains it. */
-  trailOf(observed: Observed, failure: Failure | null = null): Trail {
-    const { connection, packets } = observed;
+  trailOf({ connection, packets }: Observed | Failure, failure: Failure | null = null): Trail {
     const reply = packets.find(
       ({ isReply, summary }) => isReply && !isIcmpError(summary) && !hasFlag(summary, "R"),
     );
@@ -334,33 +331,31 @@ export class Diagnoser implements DiagnosisContext {
     return { ...found, trails: [{ ...answer, request, reply: answer.request }, ...others] };
   }
 
-  private failureOf({ connection, packets, outcome, keyPacket }: Observed): Failure {
-    const { lab, nodes, diagnoses } = this;
+  private failureOf(observed: Observed): Failure {
+    const { packets, keyPacket } = observed;
     const packet = packets[keyPacket];
     const journey = journeyOf(packet.path, this.live);
     const { machine, netns, reason = packet.path.end?.cause ?? "" } = journey.fate;
+    const ns = namespaceOf(this.lab, machine, netns);
     return {
-      lab,
-      nodes,
-      diagnoses,
-      connection,
-      packets,
-      outcome,
+      ...this.common,
+      ...observed,
       packet,
       journey,
       machine,
       reason,
-      ...this.capture,
-      hasClients: (ns) =>
+      hasClients: (to) =>
         this.observed.some(
-          ({ packets: [{ path }] }) => !isIn(path.stops[0].at, ns) && isIn(path.stops.at(-1)!.at, ns),
+          ({ packets: [{ path }] }) => !isIn(path.stops[0].at, to) && isIn(path.stops.at(-1)!.at, to),
         ),
       controlFault: (node) => this.controlFault(node),
       underlayFault: (...target) => this.underlayFault(...target),
       request: journeyOf(packets[0].path, this.live),
       rule: dropRule(packet.path),
-      wire: wirePacketOf(packet.path, nodes[0]?.dataPort ?? VXLAN_PORT),
-      ns: namespaceOf(lab, machine, netns),
+      wire: wirePacketOf(packet.path, this.nodes[0]?.dataPort ?? VXLAN_PORT),
+      ns,
+      lastHop: journey.hops.at(-1)!,
+      dev: ns?.device(journey.fate.interface ?? ""),
     };
   }
 
@@ -479,8 +474,8 @@ function evidenceOf(failure: Failure, cause?: Fault): string[] {
 }
 
 /** Adds the VXLAN device that has consumed the ARP request for a silent neighbour. */
-function withArpProxy(found: Fault, arp: Failure | undefined): Fault {
-  if (found.code !== "no-neighbour" || arp === undefined) return found;
+function withArpProxy(found: Fault, arp: Failure | null): Fault {
+  if (found.code !== "no-neighbour" || arp === null) return found;
   const drops = new PacketFates(arp.recorder).dropsOf(arp.packet.path.trace);
   const place = drops.find(({ cause }) => cause === "VXLAN_ARP_CONSUMED")?.place;
   if (!place) return found;

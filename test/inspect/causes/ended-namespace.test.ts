@@ -16,7 +16,7 @@ const live = startLab(
   tenant("b"),
   within("web", "b$ iptables -t nat -A PREROUTING -p tcp -j REDIRECT --to-ports 81"),
 );
-const failure = { ...failureOf(live, curl("172.17.0.2", "b")), ns: undefined };
+const failure = { ...failureOf(live, curl("172.17.0.2", "b")), ns: undefined, dev: undefined };
 type(live, "b$ ip netns del web");
 
 const messagesFor = (reason: Failure["reason"]): string[] =>

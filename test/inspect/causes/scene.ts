@@ -54,6 +54,8 @@ export function testDetector(
       markImported(live.lab, scene);
       const found = detect({
         ...failure,
+        // The later line may have replaced the interface.
+        dev: failure.dev && failure.ns?.device(failure.dev.name),
         nodes: nodesAt(live, scene.nodes ?? {}),
         diagnoses: [],
         ...scene.fields,
