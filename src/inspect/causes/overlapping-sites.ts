@@ -13,7 +13,6 @@ import {
   isRouter,
   isTunnelDevice,
   matchingRoute,
-  namespaceOf,
   overlaps,
   segmentOf,
   subnetText,
@@ -23,7 +22,7 @@ import { lists } from "../../lab/rules/conditions.ts";
 import { rulesOf } from "../../lab/rules/view.ts";
 import { firstResult } from "../../util/first-result.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
-import { isIn, objectAt } from "../failure/object.ts";
+import { isIn, objectAt, withNamespaces } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
 import { disruptive, type Remedy, remedy } from "../fix/remedy.ts";
 import { entryRemoval } from "./source-nat.ts";
@@ -71,9 +70,8 @@ interface Crossing {
 /** Returns the prefixes that the later routers send back to the client's site, and that no host has. */
 function aliasesOf({ lab }: Failure, client: Attachment, later: readonly Hop[]): string[] {
   const hosts = underlayOf(lab);
-  return later.flatMap((hop) => {
-    const ns = namespaceOf(lab, hop.machine, hop.netns);
-    return (ns === undefined ? [] : routeDump(ns))
+  return withNamespaces(lab, later).flatMap(([hop, ns]) =>
+    routeDump(ns)
       .filter(
         ({ dev, prefixLen }) => prefixLen === client.prefixLen && hop.interfaces.includes(dev?.name ?? ""),
       )
@@ -81,8 +79,8 @@ function aliasesOf({ lab }: Failure, client: Attachment, later: readonly Hop[]):
       .filter(
         (prefix) => !contains(prefix, hop.before.daddr) && !hosts.some(({ addr }) => contains(prefix, addr)),
       )
-      .map(subnetText);
-  });
+      .map(subnetText),
+  );
 }
 
 /** Returns the rules with which the client's gateway can translate its site. NETMAP keeps the clients apart. */

@@ -19,7 +19,6 @@ import {
   isNatGateway,
   isPrivate,
   isRouter,
-  namespaceOf,
   ownerOf,
   routeTo,
   subnetText,
@@ -31,7 +30,7 @@ import { isSourceNat, type RuleView, ruleAt, rulesAt, rulesOf, specText } from "
 import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { deleteEntryCommand, usesOldEntry } from "../failure/nat-rules.ts";
-import { objectAt, ruleObject } from "../failure/object.ts";
+import { objectAt, ruleObject, withNamespaces } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
 import { iptables, remedy, type Step, step, wait } from "../fix/remedy.ts";
 import { natReplacement } from "../fix/rule-edits.ts";
@@ -183,9 +182,8 @@ export function sourceNatFault(failure: Failure): Fault | null {
   const { lab, request } = failure;
   if (!lacksWayBack(failure)) return privateEndpointFault(failure);
   const { src } = request.hops.at(-1)!.before;
-  for (const hop of request.hops.slice(1, -1)) {
-    const ns = namespaceOf(lab, hop.machine, hop.netns);
-    if (!ns || !actsAsHost(lab, ns) || transitOf(hop) !== undefined || hop.before.src !== src) continue;
+  for (const [hop, ns] of withNamespaces(lab, request.hops.slice(1, -1))) {
+    if (!actsAsHost(lab, ns) || transitOf(hop) !== undefined || hop.before.src !== src) continue;
     const found = hopFault(failure, hop, ns);
     if (found !== null) return found;
   }

@@ -91,6 +91,13 @@ export const isSameObject = (a: FaultObject, b: FaultObject): boolean => objectI
 export const isIn = ({ machine, netns }: Pick<Hop, "machine" | "netns">, ns: NetNs): boolean =>
   machine === ns.kernel.name && netns === ns.name;
 
+/** Pairs hops with their namespaces, as far as those still exist. */
+export const withNamespaces = (lab: Lab, hops: readonly Hop[]): (readonly [Hop, NetNs])[] =>
+  hops.flatMap((hop) => {
+    const ns = namespaceOf(lab, hop.machine, hop.netns);
+    return ns === undefined ? [] : [[hop, ns] as const];
+  });
+
 /** Returns the interfaces of some stops of a packet, as far as they still exist. */
 export const devicesAt = (lab: Lab, stops: PacketPath["stops"]): NetDevice[] =>
   stops.flatMap(({ at }) => namespaceOf(lab, at.machine, at.netns)?.device(at.name) ?? []);

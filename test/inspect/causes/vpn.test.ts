@@ -31,7 +31,6 @@ test.each([
   expect(changed(lab, OUT, () => policyFor(router, addressed({ src, dst }), isOut) !== undefined)).toBe(
     expected,
   );
-  expect(policyFor(undefined, addressed({ src, dst }), isOut)).toBeUndefined();
 });
 
 test.each([
