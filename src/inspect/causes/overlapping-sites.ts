@@ -93,7 +93,7 @@ function translations(failure: Failure, { client, gateway, later }: Crossing): R
   // Any other interface may also lead to the internet.
   const destinations = isTunnelDevice(dev) ? [] : [subnetText({ ...client, addr: gateway.after.daddr })];
   const traffic = { sources: [subnetText(client)], destinations, output: dev.name };
-  const forget = entryRemoval(hostNs, gateway, connection.protocol);
+  const forget = entryRemoval(hostNs, gateway.before, connection.protocol);
   return [
     ...aliasesOf(failure, client, later).map((to) =>
       remedy(newNatRule(lab, hostNs, { traffic, action: "snat", to }), forget),
@@ -126,7 +126,7 @@ function unmappedAliasFault(failure: Failure, { client, later, twin }: Crossing)
   const message = `${overlapText(lab, client, twin)}, and ${twin.machine} does not translate the alias ${from} to its own site`;
   const rule = newNatRule(lab, ns, { traffic: { destinations: [from], input }, action: "dnat", to });
   return fault("subnet-overlap", objectAt(ns, "forward", from), message, [
-    remedy(rule, entryRemoval(ns, hop, connection.protocol)),
+    remedy(rule, entryRemoval(ns, hop.before, connection.protocol)),
   ]);
 }
 

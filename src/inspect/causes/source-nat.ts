@@ -6,7 +6,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { conntrackCount } from "../../engine/ctl/conntrack.ts";
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
-import type { Hop } from "../../engine/trace/journey.ts";
+import type { Headers, Hop } from "../../engine/trace/journey.ts";
 import { formatIp, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { actsAsHost, actsAsRouter, hostWith } from "../../lab/network/named-hosts.ts";
@@ -48,9 +48,9 @@ function lacksWayBack({ packet, reason, ns, wire }: Failure): boolean {
 }
 
 /** A UDP flow keeps its conntrack entry, and so would not meet a new rule. */
-export const entryRemoval = (ns: NetNs, hop: Hop, protocol: string): Step[] =>
+export const entryRemoval = (ns: NetNs, datagram: Partial<Headers>, protocol: string): Step[] =>
   protocol === "udp" && conntrackCount(ns) > 0
-    ? step("entry", ns, "conntrack", deleteEntryCommand(hop.before))
+    ? step("entry", ns, "conntrack", deleteEntryCommand(datagram))
     : [];
 
 export const masquerading = (lab: Lab, ns: NetNs, subnet: string, output: string, like: number): Step[] =>
@@ -104,21 +104,16 @@ function hopFault(failure: Failure, hop: Hop, ns: NetNs): Fault | null {
   if (inside === undefined) return null;
   const subnet = subnetText(inside);
   const effect = `so they leave ${outside.dev.name} with the source ${after.src}, which replies cannot reach`;
-  const forget = entryRemoval(ns, hop, protocol);
+  const forget = entryRemoval(ns, hop.before, protocol);
   const isOld = forget.length > 0 && usesOldEntry(hop);
   const message = `${placeText(hop)} does not masquerade the packets of ${subnet}, ${effect}${isOld ? ". They follow an existing conntrack entry, which no later rule changes" : ""}`;
-  const first = isOld ? [remedy(forget)] : [];
+  const rule = bridge
+    ? iptables(ns, "nat", `-A POSTROUTING -s ${subnet} ! -o ${bridge.dev.name} -j MASQUERADE`, source)
+    : masquerading(lab, ns, subnet, outside.dev.name, source);
+  const remedies = [...(isOld ? [remedy(forget)] : []), remedy(rule, forget)];
   const isFlushed = bridge && lab.orchestrators.isContainerBridge(bridge.dev) && !rulesOf(ns, "nat").length;
   const hint = isFlushed ? ". Its nat table is empty: after a flush, restart the container engine" : "";
-  if (bridge !== undefined)
-    return fault("firewall", objectAt(machine, "source-nat", subnet), message + hint, [
-      ...first,
-      remedy(
-        iptables(ns, "nat", `-A POSTROUTING -s ${subnet} ! -o ${bridge.dev.name} -j MASQUERADE`, source),
-        forget,
-      ),
-    ]);
-  const remedies = [...first, remedy(masquerading(lab, ns, subnet, outside.dev.name, source), forget)];
+  if (bridge) return fault("firewall", objectAt(machine, "source-nat", subnet), message + hint, remedies);
   const found = fault("nat-no-mapping", objectAt(ns, "source-nat", subnet), message, remedies);
   if ([0, source].some((like) => isNatGateway(lab, machine, like)) && !isPrivate(destination)) return found;
   // Nothing shows that the router is meant to translate. Still, a public host cannot be given routes to private networks.
@@ -167,14 +162,10 @@ function privateEndpointFault(failure: Failure): Fault | null {
   if (isNatGateway(lab, machine, wire.daddr) || routingFault(failure)?.remedies.length) return null;
   const subnet = subnetText(caller);
   const rule = masquerading(lab, dev.ns, subnet, dev.name, wire.daddr);
-  const forget = deleteEntryCommand({ src: formatIp(wire.daddr), dport: wire.sport });
+  const forget = entryRemoval(dev.ns, { src: formatIp(wire.daddr), dport: wire.sport }, "udp");
   const message = `${machine} does not masquerade the packets of ${subnet}, so WireGuard on ${callee.machine} replies to ${formatIp(wire.daddr)}, which it cannot reach`;
   return fault("nat-no-mapping", objectAt(machine, "source-nat", subnet), message, [
-    remedy(
-      rule,
-      conntrackCount(dev.ns) > 0 ? step("entry", machine, "conntrack", forget) : [],
-      wait(RECALL_S),
-    ),
+    remedy(rule, forget, wait(RECALL_S)),
   ]);
 }
 

@@ -49,7 +49,7 @@ export function unmasqueradedFault({ lab, request, connection }: Failure): Fault
   const message = `${placeText(hop)} does not masquerade the packets of ${subnet}, so they leave the uplink with the source ${hop.after.src}, which replies cannot reach`;
   const rule = masquerading(lab, ns, subnet, hop.interfaces.at(-1)!, source);
   return fault("nat-no-mapping", objectAt(ns, "source-nat", subnet), message, [
-    remedy(rule, entryRemoval(ns, hop, connection.protocol)),
+    remedy(rule, entryRemoval(ns, hop.before, connection.protocol)),
   ]);
 }
 
