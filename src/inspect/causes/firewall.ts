@@ -452,11 +452,11 @@ function clientPortText({ packet, journey, request, wire, ns }: Failure): string
 
 /** Returns the wider sources of a match for one client; undefined for any other match. */
 function widerSources(failure: Failure, match: Traffic): string[] | undefined {
-  const { wire, packet, journey, rule } = failure;
+  const { wire, packet, journey } = failure;
   const client = holderOf(failure, wire.saddr);
   const isForOne = match.sources?.join() === formatIp(wire.saddr) && !packet.isReply && !wire.isTunnel;
-  return isForOne && client && rule && clusterUse(failure) === "" && journey.hops.length > 1
-    ? clientsLike(failure, client, rule, match)
+  return isForOne && client && clusterUse(failure) === "" && journey.hops.length > 1
+    ? clientsLike(failure, client, match)
     : undefined;
 }
 

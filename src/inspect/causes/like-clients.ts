@@ -83,17 +83,12 @@ const isPublished = ({ request }: Failure): boolean =>
 
 /**
  * Returns the sources of all clients of the caller's kind, or none for everybody. Returns undefined if the rules around
- * `drop` leave that open. The last parameter is the match for the client alone.
+ * the drop leave that open. The last parameter is the match for the client alone.
  */
-export function clientsLike(
-  failure: Failure,
-  client: Attachment,
-  drop: RuleView,
-  { kind }: Traffic,
-): string[] | undefined {
-  const { lab, wire } = failure;
+export function clientsLike(failure: Failure, client: Attachment, { kind }: Traffic): string[] | undefined {
+  const { lab, wire, rule: drop } = failure;
   // Such a rule may ban the client's neighbours too.
-  if (maySelectClients(drop)) return undefined;
+  if (drop === undefined || maySelectClients(drop)) return undefined;
   const isLocal = addressesIn(drop.ns).some(({ addr }) => addr === wire.daddr);
   const [hook, otherHook] = isLocal
     ? [NF_INET_LOCAL_IN, NF_INET_FORWARD]

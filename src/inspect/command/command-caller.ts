@@ -32,15 +32,12 @@ function addressesOf(lab: Lab, command: FinishedCommand, hasIp6: boolean): IpAdd
 }
 
 export function callerOf(lab: Lab, command: FinishedCommand): Caller {
-  const { machine, netns = "host", result, startNs, endNs, exitNs } = command;
+  const { machine, netns = "host", result } = command;
   const client = failedClient(command);
   const ns = client?.ns ?? namespaceOf(lab, machine, netns);
   return {
-    machine,
+    ...command,
     ns,
-    startNs,
-    endNs,
-    exitNs,
     hasFailed: result.status !== 0,
     hasNoPort: (client ?? result).status !== 0,
     host: (client && hostsOf(client).at(-1)) ?? "",
