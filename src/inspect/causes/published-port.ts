@@ -1,10 +1,10 @@
 /** A service publishes a port that the nodes need for each other, so the rule for its clients takes their packets too. */
 
+import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { protocolOf } from "../../lab/network/wire-packet.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { matchedRules } from "../../lab/rules/view.ts";
-import { firstResult } from "../../util/first-result.ts";
 import { type Failure, type Fault, fault, isNode } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 
@@ -34,21 +34,13 @@ export function takenPortFault(
   };
 }
 
-export function publishedClusterPortFault({
-  lab,
-  nodes,
-  connection,
-  wire,
-  packets,
-  packet,
-}: Failure): Fault | null {
+export function publishedClusterPortFault(failure: Failure): Fault | null {
+  const { lab, nodes, connection, wire, packets, packet } = failure;
+  const faultOf = (path: PacketPath, port: number, protocol: string): Fault | null =>
+    matchedRules(path).some(({ action, ns }) => action === "DNAT" && isNode(nodes, ns.kernel.name))
+      ? takenPortFault(lab, nodes, { port, protocol })
+      : null;
   const isDirect = connection.at.netns === "host" && isNode(nodes, connection.at.machine);
-  const calls = [
-    ...(isDirect ? [{ port: connection.dport, protocol: connection.protocol, path: packets[0].path }] : []),
-    ...(wire.isTunnel ? [{ port: wire.dport, protocol: protocolOf(wire), path: packet.path }] : []),
-  ];
-  const translated = calls.filter(({ path }) =>
-    matchedRules(path).some(({ action, ns }) => action === "DNAT" && isNode(nodes, ns.kernel.name)),
-  );
-  return firstResult(translated, (one) => takenPortFault(lab, nodes, one));
+  const direct = isDirect ? faultOf(packets[0].path, connection.dport, connection.protocol) : null;
+  return direct ?? (wire.isTunnel ? faultOf(packet.path, wire.dport, protocolOf(wire)) : null);
 }
