@@ -197,14 +197,12 @@ export class Observation {
 
   /** Lets time pass until the datagrams of a command have arrived or are lost. Their sender's status 0 shows neither. */
   followDatagrams(ended: EndedCommand): EndedCommand {
-    const { sim } = this.lab;
-    const [clients, exitNs] = [clientsOf(ended.result), sim.now];
-    if (ended.result.status !== 0 || !clients.some(sendsDatagrams)) return ended;
+    const exitNs = this.lab.sim.now;
+    if (ended.result.status !== 0 || !clientsOf(ended.result).some(sendsDatagrams)) return ended;
     for (const stepNs of FOLLOW_STEPS_NS) {
       this.lab.wait(stepNs);
       const diagnoser = this.diagnoser();
-      const command = this.placed({ startNs: this.capture.startedNs, ...ended, clients, endNs: sim.now });
-      const sent = commandConnections(diagnoser, command);
+      const sent = commandConnections(diagnoser, this.placed(this.finished(ended)));
       // No capture sees a packet in its sender's own queue, so silence must last.
       if (sent.length > 0 && !sent.some((one) => isOneWayUdp(one) || diagnoser.isUnderWay(one))) break;
     }
@@ -213,22 +211,15 @@ export class Observation {
 
   /** Diagnoses a command at its end, before the lab changes. No packet is sent and no time passes. */
   diagnose({ isUnexpected = false, isExpected = false, ...ended }: EndedCommand): Diagnosis {
-    const { startedNs, stoppedNs } = this.capture;
     // Without the text, the packets alone decide.
     const text = isUnexpected && ended.result.status === 0 ? "" : ended.text;
-    const command = {
-      startNs: startedNs,
-      ...ended,
-      text,
-      clients: clientsOf(ended.result),
-      endNs: this.lab.sim.now,
-    };
+    const command = this.finished({ ...ended, text });
     const faults = this.faultsOf(command, isExpected).map((fault) =>
       fault.needsProbes && !fault.awaitsChecks
         ? { ...fault, evidence: [...fault.evidence, NOT_PROBED] }
         : fault,
     );
-    const isPartial = stoppedNs !== null || faults.some(({ needsProbes }) => needsProbes);
+    const isPartial = this.capture.stoppedNs !== null || faults.some(({ needsProbes }) => needsProbes);
     const doubts =
       faults.length > 0
         ? faults.flatMap(({ undecided }) => undecided ?? [])
@@ -299,6 +290,11 @@ export class Observation {
 
   stop(): void {
     this.capture.stop();
+  }
+
+  private finished(ended: EndedCommand): FinishedCommand {
+    const clients = clientsOf(ended.result);
+    return { startNs: this.capture.startedNs, ...ended, clients, endNs: this.lab.sim.now };
   }
 
   /** Returns a command at the place where it ran, which `kubectl exec` changes. */
