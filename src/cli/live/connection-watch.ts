@@ -3,6 +3,7 @@
 import { type EventSink, MS } from "../../engine/sim/sim.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
 import { Observation } from "../../inspect/command/observation.ts";
+import { unroutedFault } from "../../inspect/diagnosis/diagnoser.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { SysError } from "../../util/errors.ts";
 import type { ForwardRule } from "./forward-rule.ts";
@@ -67,7 +68,7 @@ export class ConnectionWatch implements EventSink {
     this.onStop(null);
     const { machine, ns, address } = this.connection.rule;
     const isUnrouted = error.code === "ENETUNREACH" && this.sport === 0 && ns === machine.hostNs;
-    return isUnrouted ? this.observation.unroutedFault(machine.name, address).message : this.diagnose();
+    return isUnrouted ? unroutedFault(this.observation.diagnoser(), ns, address).message : this.diagnose();
   }
 
   private diagnose(): string | null {

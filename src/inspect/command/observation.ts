@@ -24,7 +24,7 @@ import { DNS_PORT } from "../causes/dns.ts";
 import { repeatLostCalls } from "../causes/tunnel-call.ts";
 import { uplinkDoubt } from "../causes/uplink.ts";
 import { clientsOf, namesClient, sendsDatagrams } from "../diagnosis/command-line.ts";
-import { Diagnoser, unroutedFault } from "../diagnosis/diagnoser.ts";
+import { Diagnoser } from "../diagnosis/diagnoser.ts";
 import { isOneWayUdp } from "../diagnosis/udp-replies.ts";
 import type { Connection } from "../failure/connections.ts";
 import { type Fault, type FinishedCommand, failedSetUp, fault, isKnown } from "../failure/failure.ts";
@@ -281,11 +281,6 @@ export class Observation {
         ? own
         : this.trailsFrom(placed.machine).filter(({ connection }) => connection.dport === DNS_PORT);
     };
-  }
-
-  /** Explains why a machine's host namespace has no route to an int32 address. */
-  unroutedFault(machine: string, address: number): Fault {
-    return unroutedFault(this.diagnoser(), this.lab.machine(machine).hostNs, address);
   }
 
   stop(): void {

@@ -9,6 +9,7 @@ import { stateText } from "../../engine/trace/state-text.ts";
 import { formatIp, ipFamily } from "../../engine/wire/ip-address.ts";
 import { absentNicDoubts } from "../../inspect/causes/absent-nic.ts";
 import { Observation } from "../../inspect/command/observation.ts";
+import { unroutedFault } from "../../inspect/diagnosis/diagnoser.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
@@ -65,7 +66,7 @@ export function faultOf({ from }: Prober, observation: Observation, probe: Probe
   const own = observation.connectionFault((one) => one.at.machine === machine && one.sport === sport);
   if (own !== null && own.code !== "unknown" && !own.needsProbes) return own;
   if (sport === 0 && probe.errors.client === "ENETUNREACH" && from.id === 0)
-    return observation.unroutedFault(machine, probe.target.addr);
+    return unroutedFault(observation.diagnoser(), from, probe.target.addr);
   const error = probe.errors.client === null ? "" : ` (${probe.errors.client})`;
   const result = { stdout: "", stderr: "", text: "", status: 1, misuse: null, exited: false };
   const { faults } = observation.probe(observation.diagnose({ machine, netns: from.name, text: "", result }));
