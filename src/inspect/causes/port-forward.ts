@@ -1,12 +1,11 @@
 /** Makes a host behind a NAT gateway reachable from outside. */
 
-import type { NetDevice } from "../../engine/core/net-device.ts";
 import { fdbDump } from "../../engine/ctl/fdb.ts";
 import type { Opening } from "../../engine/nat-gateway/hosts.ts";
 import type { GatewaySettings } from "../../engine/nat-gateway/settings.ts";
 import { mergedSources, sourceText, sourceTexts } from "../../engine/nat-gateway/sources.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
-import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
+import { type VxlanDev, vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import {
   formatIp,
   formatIpPort,
@@ -57,19 +56,16 @@ function sourcesSuffix(present: readonly Opening[], more: readonly IpAddr[]): st
     : `@${[...new Set(all.map(sourceText))].join("+")}`;
 }
 
-/** Returns the VXLAN devices of a machine, with their UDP ports. */
-export const vxlansOn = (lab: Lab, machine: string): { dev: NetDevice; port: number }[] =>
-  (namespaceOf(lab, machine, "host")?.devices() ?? []).flatMap((dev) => {
-    const port = vxlanOf(dev)?.cfg.dstPort;
-    return port === undefined ? [] : { dev, port };
-  });
+/** Returns the VXLAN devices of a machine. */
+export const vxlansOn = (lab: Lab, machine: string): VxlanDev[] =>
+  (namespaceOf(lab, machine, "host")?.devices() ?? []).flatMap((dev) => vxlanOf(dev) ?? []);
 
 /** Returns the senders that a new forward admits; none for all. Only nodes need the ports of a cluster, and VXLAN, GRE and IPIP have no authentication. */
 function sendersOf({ lab, nodes, wire, isProbe }: Failure, host: Attachment): IpAddr[] {
   const isData = wire.proto === IPPROTO_UDP && wire.dport === nodes[0]?.dataPort;
   const isOfCluster = isData || (isProbe && lab.orchestrators.isControlPort(wire.dport));
   const tunnels = vxlansOn(lab, host.machine).filter(
-    ({ port }) => wire.proto === IPPROTO_UDP && port === wire.dport,
+    ({ cfg }) => wire.proto === IPPROTO_UDP && cfg.dstPort === wire.dport,
   );
   const isGreOrIpip = wire.isTunnel && !hasPorts(wire) && wire.proto !== IPPROTO_ESP;
   if (!isOfCluster && tunnels.length === 0 && !isGreOrIpip) return [];

@@ -29,7 +29,7 @@ export const isAtNode = (lab: Lab, outcome: ReachOutcome): boolean =>
   lab.orchestrators.nodes().some(({ name }) => name === machineOf(outcome));
 
 const vxlanPortsOn = (lab: Lab, machine: string): string[] =>
-  vxlansOn(lab, machine).map(({ port }) => `${port}/udp`);
+  vxlansOn(lab, machine).map(({ cfg }) => `${cfg.dstPort}/udp`);
 
 /** Reports whether a connection ends at a cluster's port or a tunnel that names all its peers, and so serves no other source. */
 export const isForPeers = (lab: Lab, change: ReachChange): boolean =>
