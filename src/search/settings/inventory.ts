@@ -49,7 +49,7 @@ function ipsec(ns: NetNs): Setting[] {
   });
   return [
     ...xfrmStateDump(ns).map(({ spec }) =>
-      entry("state", stateId(spec), stateId(spec), stateCopy(ns, "its peer", stateId(spec), spec)),
+      entry("state", stateId(spec), stateId(spec), stateCopy(ns, "its peer", spec)),
     ),
     ...xfrmPolicyDump(ns).map((policy) => {
       const [id, { tmpl, priority, action }] = [policyIdText(policy, ns), policy.spec];
