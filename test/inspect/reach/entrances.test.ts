@@ -220,7 +220,8 @@ test("a link-local client gets its reply on its own link", () => {
 
 test("a frame that never arrives at its entrance is an obstacle", () => {
   const [sender, dev] = [new Sender(crowded, hostOf(crowded, from)), hostOf(crowded, "n").device("br0")!];
-  const entry = new DumpEntry(sender, new Dumps(crowded), dev, { port: dev.ns.device("spare")!, vlans: [] });
+  const surface = new Surface(crowded, [], null, [4]);
+  const entry = new DumpEntry(sender, surface, dev, { port: dev.ns.device("spare")!, vlans: [] });
   const flight = new Flight(sender.ns);
   const obstacles = [DROP.BRIDGE_NO_PORT, DROP.NETFILTER_DROP].map((reason) => {
     flight.drops.push({ reason } as Drop);
@@ -403,7 +404,8 @@ test.each([
 describe("a packet of a dumped host", () => {
   const [outside, host] = [from, "n"].map((name) => hostOf(dual, name));
   const dev = host.device("eth0")!;
-  const entry = new DumpEntry(new Sender(dual, outside), new Dumps(dual), dev, { port: dev, vlans: [] });
+  const surface = new Surface(dual, [], null, [4, 6]);
+  const entry = new DumpEntry(new Sender(dual, outside), surface, dev, { port: dev, vlans: [] });
 
   test.each<[string, string, Hook, boolean]>([
     ["16.0.0.1", "ipv4", NF_INET_PRE_ROUTING, true],

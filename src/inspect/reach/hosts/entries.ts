@@ -26,9 +26,8 @@ import { receiveProbe, routeProbe } from "../probe-packet.ts";
 import type { ReachOutcome } from "../types.ts";
 import { fieldOf, headerOf } from "../watch/watcher.ts";
 import { DIALLED_PORT, isOpen } from "../wording.ts";
-import type { Dumps } from "./dumps.ts";
 import { rivalCause, routeCause, SAME_INTERFACE, UNKNOWN_ROUTE } from "./rule-host.ts";
-import { LOOPBACK } from "./surface.ts";
+import { LOOPBACK, type Surface } from "./surface.ts";
 
 const BACK_OUT: Cause = {
   name: UNKNOWN_ROUTE,
@@ -42,16 +41,17 @@ export class DumpEntry implements Entry {
   readonly dev: NetDevice;
   private readonly inlet: Inlet;
   private readonly sender: Sender;
-  private readonly dumps: Dumps;
+  protected readonly surface: Surface;
   /** `--open` says that a server exists. Without it, no port counts as exposed because of a guess about one. */
-  expectsServers = false;
+  protected readonly expectsServers: boolean;
 
-  constructor(sender: Sender, dumps: Dumps, dev: NetDevice, inlet: Inlet) {
+  constructor(sender: Sender, surface: Surface, dev: NetDevice, inlet: Inlet, expectsServers = false) {
     this.ns = dev.ns;
     this.dev = dev;
     this.inlet = inlet;
     this.sender = sender;
-    this.dumps = dumps;
+    this.surface = surface;
+    this.expectsServers = expectsServers;
   }
 
   transmit(skb: Skb): void {
@@ -66,7 +66,7 @@ export class DumpEntry implements Entry {
 
   /** Ends the packets that leave the dumped hosts: at the invented machines, and in a tunnel that is the entrance. */
   endsAt(ns: NetNs, hook: Hook, skb: Skb, flight: Flight): boolean {
-    const isDumped = this.dumps.namespaces.has(ns.kernel.initNs);
+    const isDumped = this.surface.dumps.namespaces.has(ns.kernel.initNs);
     if (hook !== (isDumped ? NF_INET_POST_ROUTING : NF_INET_PRE_ROUTING)) return false;
     if (isDumped) {
       flight.sent = headerOf(skb);
@@ -106,20 +106,12 @@ export class DumpEntry implements Entry {
 
 /** Every port of a rule file's host listens, also behind DNAT. */
 export class RuleFileEntry extends DumpEntry {
-  readonly label: string;
-  private readonly isSole: boolean;
-  private readonly rules: RuleHost;
+  readonly label: string = this.dev.name;
+  private readonly rules: RuleHost = this.surface.rules!;
 
   /** Among several entrances, one is usually the network of the servers, so only the sole one doubts a hairpin. */
-  constructor(rules: RuleHost, isSole: boolean, ...place: ConstructorParameters<typeof DumpEntry>) {
-    super(...place);
-    this.label = this.dev.name;
-    this.rules = rules;
-    this.isSole = isSole;
-  }
-
   override hairpinDoubt(): Cause | null {
-    return this.isSole ? SAME_INTERFACE : null;
+    return this.surface.entrances().every(({ dev }) => dev === this.dev) ? SAME_INTERFACE : null;
   }
 
   override endsAt(ns: NetNs, hook: Hook, skb: Skb, flight: Flight): boolean {

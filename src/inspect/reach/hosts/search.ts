@@ -23,31 +23,19 @@ import { Watcher } from "../watch/watcher.ts";
 import { Dumps } from "./dumps.ts";
 import { DumpEntry, RuleFileEntry } from "./entries.ts";
 import { arrivalsOf } from "./host-scope.ts";
-import { ruleHostOf } from "./rule-host.ts";
 import { namedAddresses, skipSourceNat, sourceCellsOf } from "./shortcuts.ts";
 
-function tasksOf(lab: Lab, scope: Scope, sender: Sender, dumps: Dumps, fallbackPorts: Ranges): Task[] {
-  const rules = ruleHostOf(lab);
-  const entrances = scope.hosts?.surfaces.get(lab)?.entrances() ?? [];
+function tasksOf(sender: Sender, scope: Scope, expectsServers: boolean, fallbackPorts: Ranges): Task[] {
+  const surface = scope.hosts?.surfaces.get(sender.lab);
+  const HostEntry = surface?.rules === undefined ? DumpEntry : RuleFileEntry;
   const entriesOf = ({ dev, inlets }: Entrance): Entry[] =>
-    inlets.map((inlet) =>
-      rules === undefined
-        ? new DumpEntry(sender, dumps, dev, inlet)
-        : new RuleFileEntry(
-            rules,
-            entrances.every((one) => one.dev === dev),
-            sender,
-            dumps,
-            dev,
-            inlet,
-          ),
-    );
+    inlets.map((inlet) => new HostEntry(sender, surface!, dev, inlet, expectsServers));
   const starts =
     scope.hosts === null
       ? boxesOf({ ...scope, sourcePorts: union([scope.sourcePorts, scope.otherSourcePorts]) }, sender.ns).map(
           (box) => ({ box, entries: [sender], fallbackPorts }),
         )
-      : arrivalsOf(scope.hosts, lab).map(({ entrances, ...rest }) => ({
+      : arrivalsOf(scope.hosts, sender.lab).map(({ entrances, ...rest }) => ({
           ...rest,
           entries: entrances.flatMap(entriesOf),
         }));
@@ -100,27 +88,20 @@ export function search(
   const shadowed = options.shadowed === true && survey === undefined;
   const [exploration, ...taken] = inSnapshot(lab, () => {
     const sender = new Sender(lab, ns);
-    const dumps = new Dumps(lab);
     // A rule is not shadowed if a packet from any source port reaches it.
-    const all = tasksOf(
-      lab,
-      scope,
-      sender,
-      dumps,
-      shadowed ? [] : (options.fallbackPorts ?? scope.otherSourcePorts),
-    );
-    for (const entry of all.flatMap(({ entries }) => entries))
-      if (entry instanceof DumpEntry) entry.expectsServers = options.open !== undefined;
+    const fallbackPorts = shadowed ? [] : (options.fallbackPorts ?? scope.otherSourcePorts);
+    const all = tasksOf(sender, scope, options.open !== undefined, fallbackPorts);
     const tasks = survey === undefined ? all : surveyed(all, survey);
     survey?.prepare?.();
-    const [ruleHost] = ruleHostOf(lab) === undefined || scope.hosts === null ? [] : dumps.namespaces.keys();
+    const surface = scope.hosts?.surfaces.get(lab);
+    const [ruleHost] = surface?.rules === undefined ? [] : surface.hosts();
     if (ruleHost !== undefined && !shadowed) skipSourceNat(ruleHost);
     const spared = survey === undefined ? namedAddresses(lab, tasks) : (survey.spared ?? []);
     const watcher = new Watcher(shadowed, {
       spared: shadowed ? null : spared,
       sourceCells: ruleHost === undefined ? null : sourceCellsOf(ruleHost),
     });
-    const prober = new Prober(lab, sender, dumps, watcher, options);
+    const prober = new Prober(lab, sender, surface?.dumps ?? new Dumps(lab), watcher, options);
     const found = explore(prober, tasks, options.onProgress, urgentBoxes(scope), exactAddresses(scope));
     return [found, ...[...lab.kernels.values()].flatMap(({ notes }) => [...notes.nextHops.marks])] as const;
   });
