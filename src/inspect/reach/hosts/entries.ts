@@ -5,7 +5,7 @@ import { type Hook, NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING } from "../../../e
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { Skb } from "../../../engine/core/skb.ts";
-import type { RouteSpec } from "../../../engine/ctl/route.ts";
+import { type RouteSpec, routeAdd, routeDel } from "../../../engine/ctl/route.ts";
 import { nicOf } from "../../../engine/drivers/nic.ts";
 import { RT_TABLE_LOCAL, RT_TABLE_MAIN } from "../../../engine/inet/fib.ts";
 import { ipv4Of } from "../../../engine/ipv4/ipv4-net.ts";
@@ -19,13 +19,13 @@ import type { Inlet } from "../../../lab/import/entrances.ts";
 import { OTHER_INTERFACE, type RuleHost } from "../../../lab/import/rule-file/types.ts";
 import { matchingRoutes, routeTo } from "../../../lab/network/underlay.ts";
 import { DESTINATION, has, PORT, SOURCE } from "../../../lab/rules/ranges.ts";
-import type { Entry, Header, Sender } from "../entry.ts";
+import type { Entry, Forward, Header, Repeated, Sender } from "../entry.ts";
 import { type Flight, STRAY } from "../flight.ts";
 import type { Cause } from "../listeners.ts";
 import { receiveProbe, routeProbe } from "../probe-packet.ts";
 import type { ReachOutcome } from "../types.ts";
 import { fieldOf, headerOf } from "../watch/watcher.ts";
-import { DIALLED_PORT, isOpen } from "../wording.ts";
+import { DIALLED_PORT, isOpen, reachesSocket } from "../wording.ts";
 import { rivalCause, routeCause, SAME_INTERFACE, UNKNOWN_ROUTE } from "./rule-host.ts";
 import { LOOPBACK, type Surface } from "./surface.ts";
 
@@ -146,35 +146,44 @@ export class RuleFileEntry extends DumpEntry {
     return routeCause(this.rules, dialled[DESTINATION], routed[DESTINATION], isTranslated);
   }
 
-  mayLeadToServer(dev: NetDevice): boolean {
-    return this.expectsServers && this.isInner(dev);
-  }
-
   private isInner(dev: NetDevice): boolean {
     return dev !== this.dev && !["lo", OTHER_INTERFACE, ...this.rules.uplinks].includes(dev.name);
   }
 
   /** A NAT target is behind one of the interfaces, or is the host itself. */
-  places({ routed }: Flight, dialled: Header): RouteSpec[] | null {
-    const route = this.hostRoute(routed![DESTINATION], dialled);
-    if (route === null || matchingRoutes(this.ns, route.dst, RT_TABLE_MAIN)[0]?.prefixLen === route.dstLen)
-      return null;
-    return this.ns.devices().map((dev) => ({ ...route, dev, ...(dev.name === "lo" && { type: RTN_LOCAL }) }));
+  tryPlaces(forward: Forward, guess: Cause): ReachOutcome[] {
+    const { request, watcher, causes } = forward;
+    const dialled = watcher.packets.point;
+    const route = this.hostRoute(request.routed![DESTINATION], dialled);
+    if (route === null || matchingRoutes(this.ns, route.dst, RT_TABLE_MAIN)[0]?.prefixLen === route.dstLen) {
+      causes.set(guess.what, guess);
+      return [];
+    }
+    let cause: Cause | null = null;
+    for (const dev of this.ns.devices()) {
+      const place = { ...route, dev, ...(dev.name === "lo" && { type: RTN_LOCAL }) };
+      const { again, exit, outcomes } = this.tryPlace(forward, place);
+      if (exit !== null && outcomes.every(isOpen) && this.expectsServers && this.isInner(exit)) {
+        const target = this.listenerBeyond(again, dialled);
+        return outcomes.map((one) => ({ ...one, ...target, forwarded: true, interface: exit.name }));
+      }
+      if (exit === null ? again.deliveries.length > 0 : outcomes.some(isOpen)) cause = guess;
+      else if (exit !== null) cause ??= { ...guess, staysClosed: true };
+    }
+    if (cause !== null) causes.set(`${guess.what}${cause === guess ? "" : " one way"}`, cause);
+    return [];
   }
 
-  rivals(
-    { routed }: Flight,
-    dialled: Header,
-    protocol: number,
-    outcomes: readonly ReachOutcome[],
-  ): [RouteSpec, Cause][] {
-    const route = routed && this.hostRoute(routed[DESTINATION], dialled);
-    if (routed === null || route === null) return [];
+  doubtRivals(forward: Forward, outcomes: readonly ReachOutcome[]): void {
+    const { request, protocol, watcher, causes } = forward;
+    const { routed } = request;
+    const route = routed && this.hostRoute(routed[DESTINATION], watcher.packets.point);
+    if (routed === null || route === null) return;
     const target = routed[DESTINATION];
     const named = this.rules.guests.get(target) ?? outcomes[0].interface;
     const isOpenHere = outcomes.every(isOpen);
-    // For a lost request, `places` has covered every interface.
-    if (named === undefined && !isOpenHere) return [];
+    // For a lost request, `tryPlaces` has covered every interface.
+    if (named === undefined && !isOpenHere) return;
     const isSuggested = this.rules.placesOf({
       entrance: this.dev.name,
       protocol,
@@ -182,11 +191,28 @@ export class RuleFileEntry extends DumpEntry {
       port: Number(routed[PORT]),
       isAdmitted: isOpenHere && named !== undefined,
     });
-    // The local table precedes the invented route to a guest.
-    return this.ns
-      .devices()
-      .filter((dev) => dev.name !== named && this.isInner(dev) && isSuggested(dev.name))
-      .map((dev) => [{ ...route, dev, table: RT_TABLE_LOCAL }, rivalCause(target, dev.name)]);
+    for (const dev of this.ns.devices()) {
+      if (dev.name === named || !this.isInner(dev) || !isSuggested(dev.name)) continue;
+      // The local table precedes the invented route to a guest.
+      const both = [outcomes, this.tryPlace(forward, { ...route, dev, table: RT_TABLE_LOCAL }).outcomes];
+      // A condition such as an exceeded rate limit closes no port.
+      if (watcher.attempt.reversed.length > 0 && outcomes.some(isOpen)) break;
+      const [open, exposed] = [isOpen, reachesSocket].map(
+        (test) => both.filter((one) => one.some(test)).length,
+      );
+      const cause = rivalCause(target, dev.name);
+      if (open === 1 || exposed === 1)
+        causes.set(cause.what, { ...cause, staysClosed: open === 0, mayBeLocal: exposed === 1 });
+    }
+  }
+
+  /** A rule file has no routes, so a forward is repeated with a route to each place at which its server may be. */
+  private tryPlace({ watcher, repeat }: Forward, route: RouteSpec): Repeated {
+    for (const cleanup of watcher.attempt.cleanups.splice(0)) cleanup();
+    routeAdd(this.ns, route);
+    const repeated = repeat();
+    routeDel(this.ns, route);
+    return repeated;
   }
 
   private hostRoute(
