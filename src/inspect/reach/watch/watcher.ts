@@ -96,7 +96,7 @@ export class Attempt {
 }
 
 /** The number of attempts after which the remaining alternatives of a class are left out. */
-export const MAX_ALTERNATIVES = 1024;
+const MAX_ALTERNATIVES = 1024;
 
 /** A probe and its reply cost about as much as this many evaluations of a rule. */
 const ATTEMPT_WORK = 200;
@@ -153,25 +153,25 @@ export class Watcher {
     return lastRule === undefined ? rule : { ...rule, lastRule };
   }
 
-  begin(packets: PacketClass): void {
+  /** Yields an attempt for each combination of choices, and removes its state before the next. */
+  *attemptsFor(packets: PacketClass): Generator<Attempt> {
     this.packets = packets;
     this.approximations = new Set();
     this.hashes = new Set();
     this.candidates = [];
-    this.choices = [];
-    this.usualAttempts = [];
+    this.usualAttempts = [[]];
     this.otherAttempts = [];
-  }
-
-  /** Ends an attempt, and selects the next combination of choices. Returns false after the last one. */
-  nextAttempt(): boolean {
-    this.work += ATTEMPT_WORK;
-    for (const cleanup of this.attempt.cleanups) cleanup();
-    this.attempt = new Attempt();
-    const next = this.usualAttempts.pop() ?? this.otherAttempts.shift();
-    this.choices = next ?? [];
-    this.choicesMade = 0;
-    return next !== undefined;
+    for (let count = 0; count < MAX_ALTERNATIVES; count++) {
+      const next = this.usualAttempts.pop() ?? this.otherAttempts.shift();
+      if (next === undefined) return;
+      this.choices = next;
+      this.choicesMade = 0;
+      yield this.attempt;
+      this.work += ATTEMPT_WORK;
+      for (const cleanup of this.attempt.cleanups) cleanup();
+      this.attempt = new Attempt();
+    }
+    if (this.usualAttempts.length + this.otherAttempts.length > 0) this.approximations.add("alternatives");
   }
 
   /** Evaluates the shadowed rules once the class is final. */
