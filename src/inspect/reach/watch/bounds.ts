@@ -46,11 +46,7 @@ export class RuleBounds {
     for (const { field, set } of term) this.rules.set(boundsOf(set), 2 * (FIELDS * rule + field));
   }
 
-  excludes(rule: number, skb: Skb): boolean {
-    return this.update(skb) && this.isOutside(rule);
-  }
-
-  /** Returns the first rule from `from` on that is not excluded, or the number of rules. */
+  /** Returns the first rule from `from` on that is within the bounds, or the number of rules. */
   nextCandidate(from: number, skb: Skb): number {
     const count = this.rules.length / (2 * FIELDS);
     let rule = this.next[from];

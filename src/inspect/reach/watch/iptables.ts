@@ -253,7 +253,6 @@ export function watchTable(watcher: Watcher, table: Table): void {
     watcher.add(watched, list);
     bounds.set(i, watched.term);
     const test: MatchFn = (skb, _, inDev, outDev) => {
-      if (bounds.excludes(i, skb)) return MATCH_NO;
       const result = isLog
         ? watcher.muted(() => watched.test(skb, inDev, outDev))
         : watched.test(skb, inDev, outDev);
