@@ -178,7 +178,7 @@ test("a bridge network is created again, with its own containers", () => {
   expectFaults({ ...own, message: own.message.replace(/br-\w+/, "br-*") }, "subnet-overlap on n1");
   expect(idle.remedies.map(({ disruption }) => disruption)).toEqual([undefined]);
   expect(idle.remedies[0].steps[1].line).toBe(
-    "docker network create --subnet 10.200.0.0/24 --internal --opt com.docker.network.bridge.enable_icc=false --label 'a=b c' idle",
+    "docker network create --internal --subnet 10.200.0.0/24 --opt com.docker.network.bridge.enable_icc=false --label 'a=b c' idle",
   );
 });
 

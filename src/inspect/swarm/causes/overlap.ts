@@ -31,9 +31,9 @@ import { objectAt } from "../../failure/object.ts";
 import { CONVERGE_S, disruptive, ipRoute, type Remedy, remedy, step, wait } from "../../fix/remedy.ts";
 import { command } from "../../fix/shell-line.ts";
 import {
-  addressFlags,
   addressLoss,
   aliasFlags,
+  creationFlags,
   RECONNECTION_NOTE,
   recreateOverlay,
   requestsOn,
@@ -126,12 +126,7 @@ const bridgeNetwork = (lab: Lab, machine: string, inside: Attachment) =>
 function recreateBridge(lab: Lab, machine: string, inside: Attachment): Remedy[] {
   const network = bridgeNetwork(lab, machine, inside);
   if (network?.origin !== "user") return [];
-  const { name, internal, options, labels } = network;
-  const flags = [
-    ...(internal ? ["--internal"] : []),
-    ...[...options].flatMap(([key, value]) => ["--opt", `${key}=${value}`]),
-    ...[...labels].flatMap(([key, value]) => ["--label", `${key}=${value}`]),
-  ];
+  const { name } = network;
   const users = requestsOn(lab, machine, network);
   const subnet = spareSubnet(lab, inside.prefixLen);
   const steps = step(
@@ -140,7 +135,7 @@ function recreateBridge(lab: Lab, machine: string, inside: Attachment): Remedy[]
     name,
     ...users.map((one) => command("docker", "network", "disconnect", name, one.name)),
     command("docker", "network", "rm", name),
-    command("docker", "network", "create", ...addressFlags(network, subnet), ...flags, name),
+    command("docker", "network", "create", ...creationFlags(network, subnet), name),
     ...users.map((one) =>
       command("docker", "network", "connect", ...aliasFlags(one.aliases), name, one.name),
     ),
