@@ -1,6 +1,7 @@
 /** Checks for overlapping subnets and for overlay networks that are running out of addresses. */
 
-import { fault } from "../../inspect/failure/failure.ts";
+import { type Fault, fault } from "../../inspect/failure/failure.ts";
+import { localFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { RESERVED_ADDRESSES } from "../../inspect/swarm/causes/address-pool.ts";
 import {
@@ -58,31 +59,35 @@ function underlayNetworks(lab: Lab, nodes: readonly ClusterNode[]): Attachment[]
   return distinct(hosts, subnetText);
 }
 
-function checkExhaustion(lab: Lab, overlay: Overlay): Finding[] {
-  const [first] = overlay.endpoints;
+/** Returns a finding about a subnet, which concerns only its overlay if it has a VNI. */
+const subnetFinding = (
+  lab: Lab,
+  subnet: Attachment | OverlaySubnet,
+  problem: string,
+  cause: Fault,
+): Finding => ({
+  ...localFinding(problem, cause),
+  label: subnetText(subnet),
+  ...onlyNetworks(lab, "vni" in subnet ? [subnet] : []),
+});
+
+function checkExhaustion(lab: Lab, { vni, endpoints }: Overlay): Finding[] {
+  const [first] = endpoints;
   if (first === undefined) return [];
-  const subnet = { addr: first.ip, prefixLen: first.prefixLen };
+  const subnet = { vni, machine: first.node.name, addr: first.ip, prefixLen: first.prefixLen };
   const used = new Set(
-    overlay.endpoints
+    endpoints
       .flatMap(({ ns }) => attachmentsIn(ns).map(({ addr }) => addr))
       .filter((addr) => contains(subnet, addr)),
   );
   const capacity = 2 ** (32 - subnet.prefixLen) - RESERVED_ADDRESSES;
   const left = Math.max(0, capacity - used.size);
   if (left > capacity * MIN_FREE_FRACTION) return [];
+  const problem = `${overlayName(vni)} has ${left} of ${capacity} addresses left`;
+  const message = "New tasks cannot start once the addresses of their network run out";
+  const cause = fault("no-backend", objectAt(subnet.machine, "network", vni), message);
   return [
-    {
-      ends: [first.node.name],
-      label: subnetText(subnet),
-      problem: `${overlayName(overlay.vni)} has ${left} of ${capacity} addresses left`,
-      cause: fault(
-        "no-backend",
-        objectAt(first.node.name, "network", overlay.vni),
-        "New tasks cannot start once the addresses of their network run out",
-      ),
-      advice: "recreate the network with a larger --subnet",
-      ...onlyNetworks(lab, [overlay]),
-    },
+    { ...subnetFinding(lab, subnet, problem, cause), advice: "recreate the network with a larger --subnet" },
   ];
 }
 
@@ -99,34 +104,21 @@ export function checkRoutedNetworks({
     routedNetworks(machine.hostNs).map((route) => ({ ...route, name })),
   );
   const attached = underlayOf(lab);
-  const clashes = subnetsOf(networks)
+  const findings: Finding[] = [];
+  const warnings: string[] = [];
+  for (const subnet of subnetsOf(networks)) {
     // `checkSubnets` reports the networks that the lab has.
-    .filter((subnet) => !attached.some((host) => overlaps(subnet, host)))
-    .flatMap((subnet) =>
-      distinct(
-        routes.filter((route) => overlaps(subnet, route)),
-        subnetText,
-      ).map((route) => ({
-        subnet,
-        route,
-        problem: `${subnet.name} (${subnetText(subnet)}) overlaps the route of ${route.name} to ${subnetText(route)}`,
-      })),
-    );
-  const isCertain = ({ subnet, route }: (typeof clashes)[number]): boolean =>
-    route.prefixLen >= subnet.prefixLen;
-  return {
-    findings: clashes.filter(isCertain).map(({ subnet, route, problem }) => ({
-      ends: [route.name],
-      label: subnetText(subnet),
-      problem,
-      cause: routedOverlapOf(lab, subnet, route.name, subnetText(route)),
-      advice: OVERLAY_ADVICE,
-      ...onlyNetworks(lab, [subnet]),
-    })),
-    warnings: clashes
-      .filter((one) => !isCertain(one))
-      .map(({ problem }) => `${problem}; hosts there with an address in the overlay's subnet get no replies`),
-  };
+    if (attached.some((host) => overlaps(subnet, host))) continue;
+    const clashes = routes.filter((route) => overlaps(subnet, route));
+    for (const route of distinct(clashes, subnetText)) {
+      const problem = `${subnet.name} (${subnetText(subnet)}) overlaps the route of ${route.name} to ${subnetText(route)}`;
+      if (route.prefixLen >= subnet.prefixLen) {
+        const cause = routedOverlapOf(lab, subnet, route.name, subnetText(route));
+        findings.push({ ...subnetFinding(lab, subnet, problem, cause), advice: OVERLAY_ADVICE });
+      } else warnings.push(`${problem}; hosts there with an address in the overlay's subnet get no replies`);
+    }
+  }
+  return { findings, warnings };
 }
 
 export function checkSubnets({ lab, nodes, overlays, networks }: SwarmCheck): Finding[] {
@@ -138,15 +130,10 @@ export function checkSubnets({ lab, nodes, overlays, networks }: SwarmCheck): Fi
       .map((host): Finding => {
         const name = segmentOf(lab, host.dev)?.name ?? `${host.dev.name} on ${host.machine}`;
         const cause = overlapOf(lab, subnet, host);
-        return {
-          ends: [cause.machine],
-          label: subnetText(subnet),
-          problem: `${subnet.name} overlaps the underlay network ${name} (${subnetText(host)}): replies to hosts on it are misrouted`,
-          // A route to one host is enough for one request, but not for the whole network.
-          cause: { ...cause, remedies: cause.remedies.filter(({ disruption }) => disruption !== undefined) },
-          advice: cause.advice!,
-          ...onlyNetworks(lab, "vni" in subnet ? [subnet] : []),
-        };
+        const problem = `${subnet.name} overlaps the underlay network ${name} (${subnetText(host)}): replies to hosts on it are misrouted`;
+        // A route to one host is enough for one request, but not for the whole network.
+        const remedies = cause.remedies.filter(({ disruption }) => disruption !== undefined);
+        return { ...subnetFinding(lab, subnet, problem, { ...cause, remedies }), advice: cause.advice! };
       }),
   );
   return [...found, ...overlays.flatMap((one) => checkExhaustion(lab, one))];
