@@ -7,10 +7,11 @@ import { capitalize } from "../../inspect/failure/symptom.ts";
 import { daemonFault } from "../../inspect/swarm/causes/daemon.ts";
 import { dockerRestart } from "../../inspect/swarm/state.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { dockerdsOf } from "../../lab/swarm/map-state.ts";
 import { NO_MANAGER, quorumObstacle } from "../../lab/swarm/obstacles.ts";
 import type { NodeObject } from "../../swarm/api/objects.ts";
 import type { SwarmNode } from "../../swarm/dockerd/cluster/swarm-node.ts";
-import { type Dockerd, dockerdOf } from "../../swarm/dockerd/dockerd.ts";
+import type { Dockerd } from "../../swarm/dockerd/dockerd.ts";
 import { LOST_QUORUM, type Manager } from "../../swarm/manager/manager.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { shortList } from "../../util/list-text.ts";
@@ -85,9 +86,7 @@ function checkNode(lab: Lab, node: SwarmNode, leaders: readonly Manager[]): Find
 }
 
 export function swarmMembers(lab: Lab): Members {
-  const daemons = [...lab.machines.values()]
-    .flatMap((machine) => dockerdOf(machine) ?? [])
-    .filter(({ swarm }) => swarm.disk !== null);
+  const daemons = dockerdsOf(lab).filter(({ swarm }) => swarm.disk !== null);
   const nodes = daemons.flatMap(({ machine: { name, isOn, isFrozen }, membership }) =>
     membership !== null && isOn && !isFrozen && daemonFault(lab, name) === null ? membership : [],
   );

@@ -17,9 +17,6 @@ const CHECKS = {
   forwarding: { name: "published ports", needs: ["route", "rule", "neigh", "fdb", "iptables", "sysctl"] },
 } as const satisfies Record<string, { name: string; needs: readonly Section[] }>;
 
-const needs = (check: keyof typeof CHECKS, section: Section): boolean =>
-  CHECKS[check].needs.some((one) => one === section);
-
 export class Coverage {
   private readonly gaps: ReadonlyMap<ClusterNode, readonly Gap[]>;
 
@@ -34,7 +31,7 @@ export class Coverage {
   /** Returns the nodes that have all the data for a check. */
   nodesFor(check: keyof typeof CHECKS): ClusterNode[] {
     return [...this.gaps]
-      .filter(([, gaps]) => !gaps.some(({ section }) => needs(check, section)))
+      .filter(([, gaps]) => !gaps.some(({ section }) => CHECKS[check].needs.some((one) => one === section)))
       .map(([node]) => node);
   }
 
@@ -44,10 +41,8 @@ export class Coverage {
     return [...Map.groupBy(all, ({ gap }) => gapText(gap))].map(([text, group]) => {
       const { section } = group[0].gap;
       const nodes = group.map(({ name }) => name);
-      const checks = (Object.keys(CHECKS) as (keyof typeof CHECKS)[]).filter((check) =>
-        needs(check, section),
-      );
-      const names = checks.map((check) => CHECKS[check].name).join(", ");
+      const checks = Object.values(CHECKS).filter(({ needs }) => needs.some((one) => one === section));
+      const names = checks.map(({ name }) => name).join(", ");
       const dumps = `${nodes.length === 1 ? "dump" : "dumps"} of ${nodes.join(", ")}`;
       const more = names === "" ? "" : `; not checked either: ${names}`;
       return skipped(
