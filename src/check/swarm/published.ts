@@ -1,11 +1,10 @@
 /** Lists the published ports of a swarm's nodes: those of the routing mesh, and those of single containers. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { protoName } from "../../engine/trace/comment.ts";
 import { type IpAddr, type IpFamily, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { containerPortsOf } from "../../inspect/swarm/intent/host-ports.ts";
 import type { IntendedNetwork } from "../../inspect/swarm/intent/intent.ts";
-import { ingressSandboxOf, meshRuleTest } from "../../inspect/swarm/mesh-rules.ts";
+import { ingressSandboxOf, meshRuleTest, portOfRule } from "../../inspect/swarm/mesh-rules.ts";
 import { gatewayDevice } from "../../inspect/swarm/state.ts";
 import type { MapService } from "../../lab/inventory.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -17,10 +16,11 @@ import {
   segmentOf,
 } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
-import { mayMatch, onlyValue } from "../../lab/rules/conditions.ts";
+import { mayMatch } from "../../lab/rules/conditions.ts";
 import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { servicesOf } from "../../lab/swarm/map-state.ts";
 import { skipped } from "../../lab/verdict.ts";
+import type { PortConfig } from "../../swarm/api/objects.ts";
 import { COMM as PROXY } from "../../swarm/network/docker-proxy.ts";
 import type { Doubt } from "../../util/doubt.ts";
 import { distinct } from "../../util/group-by.ts";
@@ -34,14 +34,16 @@ type MeshDoor = Omit<PublishedPort, "to" | "address">;
 
 const isAmong = ({ protocol, port }: Port, all: readonly Port[]): boolean =>
   all.some((one) => one.protocol === protocol && one.port === port);
-const portOf = (protocol: string, port: number | undefined): Port[] =>
-  (protocol === "tcp" || protocol === "udp") && port !== undefined ? [{ protocol, port }] : [];
+const portOf = (protocol: string, port: number): Port[] =>
+  protocol === "tcp" || protocol === "udp" ? [{ protocol, port }] : [];
+const calledPort = ({ protocol, publishedPort }: PortConfig): Port[] => portOf(protocol, publishedPort);
 
 /** Returns the ports of the DNAT rules that `selects` accepts. */
 const translatedPorts = (ns: NetNs, selects: (rule: RuleView) => boolean, family: IpFamily = 4): Port[] =>
   rulesOf(ns, "nat", family)
     .filter((rule) => rule.action === "DNAT" && selects(rule))
-    .flatMap((rule) => portOf(protoName(onlyValue(rule, "protocol") ?? 0), onlyValue(rule, "dport")));
+    .flatMap(portOfRule)
+    .flatMap(calledPort);
 
 /** Returns the ports that docker-proxy serves at an address of a node. */
 const relayedPorts = (lab: Lab, host: NetNs, at: IpAddr): Port[] =>
@@ -64,9 +66,7 @@ function meshPorts({ lab, nodes }: SwarmCheck, ingress: IntendedNetwork | undefi
     .filter(({ name, tasks }) => name === "" || tasks.length > 0)
     .flatMap(({ name, tasks, ports }) => {
       const ends = { servers: tasks.map(({ ns }) => ns), others: possibleTasks(ingress!, name) };
-      return ports
-        .flatMap(({ proto, port }) => portOf(protoName(proto), port))
-        .map((port) => ({ ...port, ...ends }));
+      return ports.flatMap(calledPort).map((port) => ({ ...port, ...ends }));
     });
   const others = ingress === undefined ? [] : possibleTasks(ingress, undefined);
   const unattributed = [
@@ -109,11 +109,11 @@ function overIp4(lab: Lab, node: ClusterNode, mesh: readonly MeshDoor[]): Publis
   const isRelayed = (port: Port): boolean => isAmong(port, relayed) && !isAmong(port, translated);
   // A port on another address is meant for the hosts of that network.
   const single = containerPortsOf(lab, node.machine)
-    .filter((one) => one.ns !== ingressSandboxOf(hostNs) && [0, address].includes(one.address))
-    .flatMap(({ protocol, port, ns }) =>
-      portOf(protocol, port).map((one) => ({
+    .filter(({ ns, hostIp = 0 }) => ns !== ingressSandboxOf(hostNs) && [0, address].includes(hostIp))
+    .flatMap((port) =>
+      calledPort(port).map((one) => ({
         ...one,
-        servers: [ns],
+        servers: [port.ns],
         what: `${portText(one)} (host-mode port)`,
       })),
     );
@@ -169,8 +169,8 @@ function unservedDoubts(lab: Lab, ingress: IntendedNetwork | undefined): Doubt[]
     );
   const guessed = (ingress?.services ?? []).flatMap(({ tasks: [task], ports }) =>
     ports.map(
-      ({ proto, target }) =>
-        task !== undefined && target !== 0 && listensOn(lab, task.ns, protoName(proto), target),
+      ({ protocol, targetPort }) =>
+        task !== undefined && targetPort !== 0 && listensOn(lab, task.ns, protocol, targetPort),
     ),
   );
   return [...idle, ...guessed.filter((one) => typeof one !== "boolean")];

@@ -1,9 +1,19 @@
 /** Recognizes the routing mesh by what a node's rules do, because Docker's releases put them in different chains. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { protoName } from "../../engine/trace/comment.ts";
 import { addressesIn } from "../../lab/network/underlay.ts";
 import { onlyValue } from "../../lab/rules/conditions.ts";
 import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
+import type { PortConfig } from "../../swarm/api/objects.ts";
+
+/** Returns the published port for which Docker would write a rule; none unless the rule selects one of TCP or UDP. */
+export function portOfRule(rule: RuleView): PortConfig[] {
+  const [protocol, port] = [protoName(onlyValue(rule, "protocol") ?? 0), onlyValue(rule, "dport")];
+  if (port === undefined || (protocol !== "tcp" && protocol !== "udp")) return [];
+  const targetPort = rule.nat?.minPort || port;
+  return [{ protocol, publishedPort: port, targetPort, mode: "host", hostIp: onlyValue(rule, "dst") ?? 0 }];
+}
 
 /** Returns the namespace that balances the mesh ports of a host, if it has one. */
 export const ingressSandboxOf = (host: NetNs): NetNs | null => host.kernel.findNs("ingress_sbox") ?? null;

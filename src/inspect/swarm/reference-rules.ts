@@ -2,7 +2,6 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
-import { protoName } from "../../engine/trace/comment.ts";
 import { formatIp, ipFamily, ipNetwork, isIp6 } from "../../engine/wire/ip-address.ts";
 import { dumpOf } from "../../lab/dumped-netns.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -27,7 +26,7 @@ import type { Reference } from "../causes/lost-rules.ts";
 import { wait } from "../fix/remedy.ts";
 import { chainsOf, writtenAfresh } from "../state/missing-rules.ts";
 import { hasFleetingData } from "./local-data.ts";
-import { ingressSandboxOf, meshRuleTest } from "./mesh-rules.ts";
+import { ingressSandboxOf, meshRuleTest, portOfRule } from "./mesh-rules.ts";
 import { containersOn, docker, dockerRestart, serviceOfContainer, swarmStateOf } from "./state.ts";
 
 /** Tells the release by its chains, which survive a flush. Without any, the daemon may leave iptables alone. */
@@ -37,13 +36,6 @@ function firewallOf(host: NetNs): HostFirewall {
   return chainExists(host, "filter", DOCKER) || chainExists(host, "nat", DOCKER)
     ? FIREWALL_20_10
     : withoutIptables(FIREWALL_20_10);
-}
-
-function portOf(rule: RuleView): PortConfig[] {
-  const [protocol, port] = [protoName(onlyValue(rule, "protocol") ?? 0), onlyValue(rule, "dport")];
-  if (port === undefined || (protocol !== "tcp" && protocol !== "udp")) return [];
-  const targetPort = rule.nat?.minPort || port;
-  return [{ protocol, publishedPort: port, targetPort, mode: "host", hostIp: onlyValue(rule, "dst") ?? 0 }];
 }
 
 /** The options that leave no trace after a flush. Both are on by default, and both open traffic. */
@@ -142,7 +134,7 @@ function writeInferred6(
     // A port may be published over IPv4 only, so an IPv4 rule counts only if ip6tables still accepts its target.
     const isAccepted = (dport: number) =>
       filter.some((one) => one.chain === DOCKER && lists(one, { dst, dport }));
-    for (const port of portOf(rule))
+    for (const port of portOfRule(rule))
       if (dst !== undefined && port.hostIp === 0 && (!isFlushed || isAccepted(port.targetPort)))
         firewall.programPort(ns, options, port, dst, true);
   }
@@ -190,20 +182,20 @@ function writeInferred(
       writeInferred6(bridge, options, firewall, ns, dumped?.masquerade ? "enable_ip_masquerade" : assumed);
     for (const rule of nat)
       if (rule.chain === DOCKER && rule.nat !== null && contains(bridge, rule.nat.minAddr))
-        for (const port of portOf(rule)) firewall.programPort(ns, options, port, rule.nat.minAddr, true);
+        for (const port of portOfRule(rule)) firewall.programPort(ns, options, port, rule.nat.minAddr, true);
   }
   const sandbox = ingressSandboxOf(host);
   const gateway =
     sandbox && attachmentsIn(sandbox).find(({ addr }) => bridges.some((bridge) => contains(bridge, addr)));
   if (!gateway) return;
   const uplink = bridges.find((one) => contains(one, gateway.addr))!;
-  const ports = rulesOf(sandbox, "mangle").flatMap(portOf);
+  const ports = rulesOf(sandbox, "mangle").flatMap(portOfRule);
   if (!publishesMesh(lab, host, ports)) {
     writeIngressRules(ns, uplink.dev.name, gateway.addr, ports, firewall);
     return;
   }
   const options = optionsOf(uplink, nat, filter, hairpin, assumed);
-  const written = rulesOf(ns, "nat").filter(meshRuleTest(host)).flatMap(portOf);
+  const written = rulesOf(ns, "nat").filter(meshRuleTest(host)).flatMap(portOfRule);
   for (const port of ports)
     if (!written.some((one) => one.protocol === port.protocol && one.publishedPort === port.publishedPort))
       firewall.programPort(ns, options, port, gateway.addr, true);

@@ -133,7 +133,7 @@ test.each<[IpFamily, string, string]>([
 ])("over IPv%i, docker-proxy relays a port of the mesh to the ingress sandbox", (family, line, what) => {
   const ingress = networks().find(({ isIngress }) => isIngress)!;
   const web = ingress.services.find(({ name }) => name === "web")!;
-  const services = [{ ...web, ports: [{ ...web.ports[0], port: 81 }] }];
+  const services = [{ ...web, ports: [{ ...web.ports[0], publishedPort: 81 }] }];
   const { publishedPorts, relays } = changed(lab, line, () =>
     publishedOn(swarmCheck({ lab, nodes, family }), nodes, { ...ingress, services }),
   );
@@ -202,7 +202,7 @@ test.each([
 ])("the port of the service %j without tasks is called: %s", (name, expected) => {
   const ingress = networks().find(({ isIngress }) => isIngress)!;
   const web = ingress.services.find((one) => one.name === "web")!;
-  const services = [{ ...web, name, tasks: [], ports: [{ ...web.ports[0], port: 99 }] }];
+  const services = [{ ...web, name, tasks: [], ports: [{ ...web.ports[0], publishedPort: 99 }] }];
   expect(
     publishedOn(swarmCheck({ lab, nodes, family: 4 }), nodes, { ...ingress, services }).publishedPorts.some(
       ({ port }) => port === 99,

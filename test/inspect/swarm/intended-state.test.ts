@@ -240,21 +240,22 @@ testValue("a task is an endpoint", () => overlaysOf(nodes)[1].endpoints.some(({ 
 const portsOfApi = ({ services }: Promises) =>
   services
     .find(({ name }) => name === "api")!
-    .ports.map(({ port, proto, target }) => `${port}/${proto} ${target}`)
+    .ports.map(({ publishedPort, protocol, targetPort }) => `${publishedPort}/${protocol} ${targetPort}`)
     .sort();
 
-test("the mesh lacks ports in host mode", () => expect(portsOfApi(ingress)).toEqual(["81/17 53", "81/6 80"]));
+test("the mesh lacks ports in host mode", () =>
+  expect(portsOfApi(ingress)).toEqual(["81/tcp 80", "81/udp 53"]));
 
 testValue("the elected target ports", () => portsOfApi(dumpedServices(ingress)), [
   [
     "are those accepted for each protocol",
-    ["81/17 53", "81/6 80"],
+    ["81/tcp 80", "81/udp 53"],
     flushed(API, "nat"),
     `${API} iptables -A INPUT -p tcp -j ACCEPT`,
   ],
   [
     "are unknown if two are accepted",
-    ["81/17 53", "81/6 0"],
+    ["81/tcp 0", "81/udp 53"],
     flushed(API, "nat"),
     `${API} iptables -A INPUT -p tcp --dport 9 -j ACCEPT`,
   ],
@@ -326,7 +327,10 @@ testValue(
   "the ports of a dumped host",
   () =>
     hostPortsOf(lab, lab.machine("n1"))
-      .map(({ port, protocol, ns, target }) => `${port}/${protocol} ${ns.name}:${target}`)
+      .map(
+        ({ publishedPort, protocol, ns, targetPort }) =>
+          `${publishedPort}/${protocol} ${ns.name}:${targetPort}`,
+      )
       .filter((text) => text.startsWith("70")),
   [
     [

@@ -52,7 +52,8 @@ test.each([
   expect(references.map(({ program }) => program)).toEqual(Array(count).fill("Docker"));
   expect(textsOf(references[0].ns)).toEqual(written);
   const ports = hostPortsOf(lab, lab.machine("n1")).map(
-    ({ address, port, protocol, target }) => `${formatIp(address)}:${port}/${protocol} ${target}`,
+    ({ hostIp = 0, publishedPort, protocol, targetPort }) =>
+      `${formatIp(hostIp)}:${publishedPort}/${protocol} ${targetPort}`,
   );
   expect(new Set(ports)).toEqual(
     new Set(["0.0.0.0:81/tcp 81", "0.0.0.0:82/udp 82", "0.0.0.0:91/tcp 80", "127.0.0.1:92/udp 53"]),

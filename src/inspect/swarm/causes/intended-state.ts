@@ -2,7 +2,6 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { fdbDump } from "../../../engine/ctl/fdb.ts";
-import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { attachmentsIn, contains, namespaceOf } from "../../../lab/network/underlay.ts";
@@ -40,7 +39,7 @@ function calledOffer(failure: Failure): { offer: Offer; hop: Hop | undefined } |
       const offer = offersOf(network, balancer).find(({ frontend }) =>
         typeof frontend === "number"
           ? frontend === hop.before.daddr
-          : frontend.port === hop.before.dport && protoName(frontend.proto) === connection.protocol,
+          : frontend.publishedPort === hop.before.dport && frontend.protocol === connection.protocol,
       );
       if (offer) return { offer, hop: request.hops.find((one) => isIn(one, balancer.endpoint.ns)) };
     }
@@ -62,7 +61,7 @@ function offerFault(failure: Failure): Fault | null {
   if (hop === undefined || server === null || isDirect(service)) return null;
   if (hop.after.saddr !== balancer.endpoint.ip) return balancerRulesFault(lab, balancer.endpoint);
   const task = service.tasks.find((one) => isIn(request.hops.at(-1)!, one.ns) && one.ns === failure.ns);
-  const port = service.ports.find((one) => one === frontend && one.target !== 0);
+  const port = service.ports.find((one) => one === frontend && one.targetPort !== 0);
   return task && port ? taskRulesFault(lab, task, port) : null;
 }
 

@@ -1,11 +1,14 @@
 /** Infers the services of an overlay network from dumps. Any one node may be wrong, so the nodes and tasks vote. */
 
 import { addressesOf } from "../../../engine/ctl/address.ts";
-import type { DestInfo } from "../../../engine/ctl/ipvs.ts";
+import type { DestInfo, ServiceInfo } from "../../../engine/ctl/ipvs.ts";
+import { protoName } from "../../../engine/trace/comment.ts";
 import { onlyValue } from "../../../lab/rules/conditions.ts";
 import { type RuleView, rulesOf } from "../../../lab/rules/view.ts";
+import type { PortConfig } from "../../../swarm/api/objects.ts";
 import { distinct, groupBy } from "../../../util/group-by.ts";
-import { isForFrontend, keyOf, type MarkService, type MeshPort, meshPortOf } from "./balancer.ts";
+import { portOfRule } from "../mesh-rules.ts";
+import { isForFrontend, keyOf } from "./balancer.ts";
 import { isOnAbsentPeer } from "./entries.ts";
 import type { IntendedService, Members, Promises } from "./intent.ts";
 import type { Endpoint } from "./overlays.ts";
@@ -13,13 +16,13 @@ import type { Endpoint } from "./overlays.ts";
 type Portless = Omit<IntendedService, "ports">;
 
 /** Returns the IPVS service of a VIP on each node. If no MARK rule leads to one, those without a VIP are candidates. */
-function listsOf({ balancers }: Members, vip: number): MarkService[] {
+function listsOf({ balancers }: Members, vip: number): ServiceInfo[] {
   const marked = balancers.flatMap((one) => one.serviceOf(vip) ?? []);
   return marked.length > 0 ? marked : balancers.flatMap((one) => one.unmarked());
 }
 
 /** Returns an endpoint for each real server. One with the weight 0 is stopping, and counts only if no other remains. */
-function votesOf({ overlay }: Members, lists: readonly MarkService[]): Endpoint[] {
+function votesOf({ overlay }: Members, lists: readonly ServiceInfo[]): Endpoint[] {
   const holders = (dests: readonly DestInfo[]): Endpoint[] =>
     dests.flatMap(({ addr }) => overlay.endpoints.filter(({ ip }) => ip === addr));
   const all = lists.flatMap(({ dests }) => dests);
@@ -74,10 +77,12 @@ const redirectsOf = ({ tasks }: Portless): RuleView[] =>
   tasks.flatMap(({ ns }) => rulesOf(ns, "nat")).filter(({ action }) => action === "REDIRECT");
 
 /** The tasks name their own port in a REDIRECT rule, and again in the rules that accept it. Returns 0 if none does. */
-function targetOf(service: Portless, port: MeshPort): number {
+function targetOf(service: Portless, port: PortConfig): number {
   const accepted = service.tasks
     .flatMap(({ ns }) => rulesOf(ns, "filter"))
-    .filter((rule) => rule.action === "ACCEPT" && onlyValue(rule, "protocol") === port.proto)
+    .filter(
+      (rule) => rule.action === "ACCEPT" && protoName(onlyValue(rule, "protocol") ?? 0) === port.protocol,
+    )
     .flatMap((rule) => onlyValue(rule, "dport") ?? onlyValue(rule, "sport") ?? []);
   const own = redirectsOf(service).flatMap((rule) => (isForFrontend(rule, port) && rule.nat?.minPort) || []);
   return own.find((one) => accepted.includes(one)) ?? (new Set(accepted).size === 1 ? accepted[0] : 0);
@@ -86,20 +91,25 @@ function targetOf(service: Portless, port: MeshPort): number {
 /** A node votes for the service whose VIP has the mark of a port, and the tasks vote for the ports that they redirect. */
 function withPorts({ balancers }: Members, services: readonly Portless[]): IntendedService[] {
   const claims = services.flatMap((service) => {
-    const redirected = distinct(redirectsOf(service).flatMap(meshPortOf), keyOf);
+    const redirected = distinct(redirectsOf(service).flatMap(portOfRule), keyOf);
     const marked = balancers.flatMap((one) => one.portsWith(one.markOf(service.vip)));
     const groups = groupBy([...redirected, ...marked], keyOf);
-    return groups.map((votes) => ({ ...votes[0], service, votes: votes.length }));
+    return groups.map((votes) => ({ port: votes[0], service, votes: votes.length }));
   });
   const winners = distinct(
     claims.filter(({ votes }) => 2 * votes > balancers.length).sort((a, b) => b.votes - a.votes),
-    keyOf,
+    ({ port }) => keyOf(port),
   );
   return services.map((service) => ({
     ...service,
     ports: winners
       .filter((one) => one.service === service)
-      .map(({ proto, port }) => ({ proto, port, target: targetOf(service, { proto, port }) })),
+      // The address in a REDIRECT rule is that of a task.
+      .map(({ port: { hostIp, ...port } }) => ({
+        ...port,
+        mode: "ingress",
+        targetPort: targetOf(service, port),
+      })),
   }));
 }
 

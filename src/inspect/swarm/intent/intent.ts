@@ -1,20 +1,15 @@
 /** The services that a swarm intends to offer: from a manager in a lab, and from the nodes' own evidence in dumps. */
 
-import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { dumpOf } from "../../../lab/dumped-netns.ts";
 import { isBalancer } from "../../../lab/inventory.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { dumpedServiceAt } from "../../../lab/swarm/dumps.ts";
 import { managersOf, servicesAt } from "../../../lab/swarm/map-state.ts";
+import type { PortConfig } from "../../../swarm/api/objects.ts";
 import { isRunning, type SwarmState, tasksOf } from "../state.ts";
-import { Balancer, type MeshPort } from "./balancer.ts";
+import { Balancer } from "./balancer.ts";
 import { dumpedServices } from "./dumped-services.ts";
 import type { Endpoint, Overlay } from "./overlays.ts";
-
-export interface ServicePort extends MeshPort {
-  /** The port of the tasks; 0 if dumps do not show it. */
-  readonly target: number;
-}
 
 /** A service on one overlay network. */
 export interface IntendedService {
@@ -22,8 +17,8 @@ export interface IntendedService {
   readonly name: string;
   /** An int32. */
   readonly vip: number;
-  /** Its ports in the routing mesh, if this is the ingress network. */
-  readonly ports: readonly ServicePort[];
+  /** Its ports in the routing mesh, if this is the ingress network. A `targetPort` is 0 if dumps do not show it. */
+  readonly ports: readonly PortConfig[];
   /** The tasks that must get requests. Those that are starting or stopping may. */
   readonly tasks: readonly Endpoint[];
 }
@@ -41,8 +36,6 @@ export interface IntendedNetwork {
 
 export type Members = Omit<IntendedNetwork, "services" | "strayVips">;
 export type Promises = Pick<IntendedNetwork, "services" | "strayVips">;
-
-const PROTOCOLS: Readonly<Record<string, number>> = { tcp: IPPROTO_TCP, udp: IPPROTO_UDP };
 
 function membersOf(lab: Lab, overlay: Overlay): Members {
   const owners = new Map<Endpoint, string>();
@@ -72,13 +65,9 @@ function declared(swarm: Pick<SwarmState, "replica">, { overlay, owners, isIngre
     const tasks = overlay.endpoints.filter(
       (endpoint) => owners.get(endpoint) === name && running.some(({ addr }) => addr === endpoint.ip),
     );
-    const ports = service.ports
-      .filter(({ mode, protocol }) => isIngress && mode === "ingress" && protocol in PROTOCOLS)
-      .map(({ protocol, publishedPort, targetPort }) => ({
-        proto: PROTOCOLS[protocol],
-        port: publishedPort,
-        target: targetPort,
-      }));
+    const ports = service.ports.filter(
+      ({ mode, protocol }) => isIngress && mode === "ingress" && protocol !== "sctp",
+    );
     return { name, vip: vip.addr, ports, tasks };
   });
   return { services, strayVips: [] };

@@ -1,8 +1,7 @@
 /** Compares a load balancer with a service: it must send the requests to all of the tasks, and to nothing else. */
 
 import { addressesOf } from "../../../engine/ctl/address.ts";
-import type { DestInfo } from "../../../engine/ctl/ipvs.ts";
-import { protoName } from "../../../engine/trace/comment.ts";
+import type { DestInfo, ServiceInfo } from "../../../engine/ctl/ipvs.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { addressesIn } from "../../../lab/network/underlay.ts";
@@ -16,7 +15,7 @@ import { ipAddr, iptables, restoration, type Step, step } from "../../fix/remedy
 import { deletion } from "../../fix/rule-edits.ts";
 import type { CauseCode } from "../../types.ts";
 import { dockerRestart } from "../state.ts";
-import type { Balancer, Frontend, MarkService } from "./balancer.ts";
+import type { Balancer, Frontend } from "./balancer.ts";
 import { isOnAbsentPeer } from "./entries.ts";
 import type { IntendedNetwork, IntendedService } from "./intent.ts";
 import { type Endpoint, endpointText } from "./overlays.ts";
@@ -48,7 +47,7 @@ interface Difference {
 export const frontendText = (frontend: Frontend, { name }: IntendedService): string =>
   (typeof frontend === "number"
     ? `the VIP ${formatIp(frontend)}`
-    : `the port ${frontend.port}/${protoName(frontend.proto)}`) + (name && ` of ${name}`);
+    : `the port ${frontend.publishedPort}/${frontend.protocol}`) + (name && ` of ${name}`);
 
 /** The ingress network has VIPs too, but the rules of its tasks admit only the published ports. */
 export const offersOf = (network: IntendedNetwork, balancer: Balancer): Offer[] =>
@@ -99,7 +98,7 @@ function flawOf(offer: Offer, dest: DestInfo): "stale" | "stranger" | "settings"
   return isTask && wrongSetting(service, dest) !== null ? "settings" : null;
 }
 
-function serverDifferences(offer: Offer, { mark, dests }: MarkService): Difference[] {
+function serverDifferences(offer: Offer, { key: { fwmark: mark }, dests }: ServiceInfo): Difference[] {
   const subject = frontendText(offer.frontend, offer.service);
   const add = (addr: number): Step[] =>
     editServer(offer, dests.some((one) => one.addr === addr && one.port === 0) ? "e" : "a", mark, {
@@ -130,11 +129,11 @@ function serverDifferences(offer: Offer, { mark, dests }: MarkService): Differen
 }
 
 /** Returns the IPVS service that dockerd has created for a service. A wrong MARK rule can lead to another. */
-function ownService({ balancer, service, frontend }: Offer): MarkService | undefined {
+function ownService({ balancer, service, frontend }: Offer): ServiceInfo | undefined {
   const isTask = ({ addr }: DestInfo): boolean => service.tasks.some(({ ip }) => ip === addr);
   const marked = balancer.serviceOf(frontend);
   if (marked?.dests.some(isTask)) return marked;
-  const isFree = (one: MarkService): boolean =>
+  const isFree = (one: ServiceInfo): boolean =>
     one === balancer.serviceOf(service.vip) || balancer.unmarked().includes(one);
   return balancer.services.find((one) => one.dests.some(isTask) && isFree(one)) ?? marked;
 }
@@ -147,7 +146,7 @@ function markDifference({ network, balancer, service, frontend }: Offer, mark: n
   const match =
     typeof frontend === "number"
       ? `INPUT -d ${formatIp(frontend)}`
-      : `PREROUTING -p ${protoName(frontend.proto)} --dport ${frontend.port}`;
+      : `PREROUTING -p ${frontend.protocol} --dport ${frontend.publishedPort}`;
   const steps = [
     ...iptables(balancer.endpoint.ns, "mangle", `-A ${match} -j MARK --set-mark ${mark}`),
     ...balancer.rulesFor(frontend).flatMap((rule) => deletion(rule)),
@@ -216,7 +215,7 @@ export function checkOffer(lab: Lab, offer: Offer): OfferFinding | null {
   const own = ownService(offer);
   if (own === undefined) return absentService(lab, offer);
   const servers = serverDifferences(offer, own);
-  const differences = [...addressDifference(offer), ...markDifference(offer, own.mark), ...servers];
+  const differences = [...addressDifference(offer), ...markDifference(offer, own.key.fwmark), ...servers];
   if (differences.length === 0) return null;
   const wrong = offer.balancer.serviceOf(offer.frontend)?.dests.filter((dest) => flawOf(offer, dest)) ?? [];
   return {

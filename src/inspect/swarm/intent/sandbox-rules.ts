@@ -3,12 +3,12 @@
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { TCP_LISTEN } from "../../../engine/socket/sock.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
-import { IPPROTO_TCP } from "../../../engine/wire/ipv4.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { realListenersOf } from "../../../lab/listeners.ts";
 import { placeOf } from "../../../lab/network/underlay.ts";
 import { specText } from "../../../lab/rules/view.ts";
 import { CONVENTIONS } from "../../../lab/swarm/conventions.ts";
+import type { PortConfig } from "../../../swarm/api/objects.ts";
 import { addRedirectRules, programFwMark, setupResolverRules } from "../../../swarm/network/sandbox-rules.ts";
 import { tcpSockets, udpSockets } from "../../../userland/net/socket-table.ts";
 import { type Fault, fault } from "../../failure/failure.ts";
@@ -18,7 +18,6 @@ import { copy, newChain } from "../../fix/rule-edits.ts";
 import { chainText, missingRules, placementOf, writtenAfresh } from "../../state/missing-rules.ts";
 import type { CauseCode } from "../../types.ts";
 import { dockerRestart } from "../state.ts";
-import type { ServicePort } from "./intent.ts";
 import type { Endpoint } from "./overlays.ts";
 
 /** Returns the fault if `ns` lacks rules of `write`. Those that only drop or mark are not compared. */
@@ -55,21 +54,8 @@ export const balancerRulesFault = (lab: Lab, { ns, ip, prefixLen }: Endpoint): F
   );
 
 /** A task on the ingress network redirects a published port to its own, and accepts only that. */
-export const taskRulesFault = (
-  lab: Lab,
-  { ns, ip }: Endpoint,
-  { proto, port, target }: ServicePort,
-): Fault | null =>
-  lostRulesFault(lab, ns, "firewall", (fresh) =>
-    addRedirectRules(fresh, ip, [
-      {
-        protocol: proto === IPPROTO_TCP ? "tcp" : "udp",
-        publishedPort: port,
-        targetPort: target,
-        mode: "ingress",
-      },
-    ]),
-  );
+export const taskRulesFault = (lab: Lab, { ns, ip }: Endpoint, port: PortConfig): Fault | null =>
+  lostRulesFault(lab, ns, "firewall", (fresh) => addRedirectRules(fresh, ip, [port]));
 
 /** Returns the random ports of the embedded DNS server in a namespace, or null if it has none. */
 export function resolverPorts(lab: Lab, ns: NetNs): Record<"udp" | "tcp", number> | null {
