@@ -23,7 +23,7 @@ import { type Attachment, addressesIn, contains, isTunnelDevice } from "../netwo
 import { VXLAN_PORT } from "../network/wire-packet.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 
-function tunnelsOf(machine: Machine) {
+export function tunnelsOf(machine: Machine) {
   return machine.kernel.namespaces.flatMap((ns) =>
     ns.devices().flatMap((dev) => {
       const vxlan = vxlanOf(dev);

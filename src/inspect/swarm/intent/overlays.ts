@@ -4,11 +4,11 @@ import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { addressesOf } from "../../../engine/ctl/address.ts";
 import { vethPeer } from "../../../engine/drivers/veth.ts";
-import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { formatIp, formatIpPrefix, ipInPrefix } from "../../../engine/wire/ip-address.ts";
 import { placeOf } from "../../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
+import { tunnelsOf } from "../../../lab/swarm/nodes.ts";
 import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
 import { fault } from "../../failure/failure.ts";
 import { localFinding, type Mismatch } from "../../failure/mismatch.ts";
@@ -39,11 +39,8 @@ export interface Overlay {
 }
 
 function overlayNodesOf(node: ClusterNode): (OverlayNode & { vni: number })[] {
-  return node.machine.kernel.namespaces.flatMap((ns) =>
-    ns.devices().flatMap((tunnel) => {
-      const vxlan = vxlanOf(tunnel);
-      return vxlan === null || tunnel.master === null ? [] : [{ node, ns, tunnel, vni: vxlan.cfg.vni }];
-    }),
+  return tunnelsOf(node.machine).flatMap(({ ns, dev: tunnel, config: { vni } }) =>
+    tunnel.master === null ? [] : { node, ns, tunnel, vni },
   );
 }
 
