@@ -96,6 +96,9 @@ function insertionOf(before: RuleView, words: readonly Word[], isExact = false):
   return positioned(directEdit(before, isNft ? "insert" : "-I", ...place, ...words), before, words);
 }
 
+/** Returns the place after the last rule of a chain. */
+export const endOf = (rule: RuleView): RuleView => ({ ...rule, number: 0 });
+
 const matchWords = ({ origin }: RuleView, traffic: Traffic, target: string, statement: string): Word[] =>
   origin.tool === "nft"
     ? [[...nftMatch(traffic), statement].join(" ")]
@@ -144,18 +147,13 @@ export function copyAtHook(rule: RuleView, hook: Hook, listing: string): Step[] 
   const head = `{ type ${type} hook ${hookName} priority ${base!.priority}; }`;
   return [
     ...nft(ns, own, "add", "chain", chain, head),
-    ...duplication(rule, { ...rule, chain, number: 0 }, listing),
+    ...duplication(rule, endOf({ ...rule, chain }), listing),
   ];
 }
 
-/** Moves a rule before an earlier one or one of another chain, or with `isLast` to the end of that chain. */
-export const relocation = (rule: RuleView, place: RuleView, isLast: boolean): Step[] =>
-  isOwned(rule)
-    ? []
-    : [
-        ...deletion(rule),
-        ...insertionOf(isLast ? { ...place, number: 0 } : place, wordsOfRule(rule, specText(rule)), true),
-      ];
+/** Moves a rule before an earlier one, or before one of another chain. */
+export const relocation = (rule: RuleView, place: RuleView): Step[] =>
+  isOwned(rule) ? [] : [...deletion(rule), ...insertionOf(place, wordsOfRule(rule, specText(rule)), true)];
 
 /** Gives the base chain of a rule another hook. nftables cannot change one, so a single transaction creates the chain again. */
 export function rehooking(rule: RuleView, { table, name, base, rules }: NftChain, hook: string): Step[] {
@@ -211,7 +209,7 @@ export function restrictedCopies(
   if (isOwned(rule)) return [];
   if (model.chain === rule.chain && model.number === rule.number)
     return [...rest.flatMap((words) => insertionOf(rule, words, true)), ...substitution(rule, first)];
-  const place = next ?? { ...model, number: 0 };
+  const place = next ?? endOf(model);
   return [...deletion(rule), ...[first, ...rest].flatMap((words) => insertionOf(place, words, true))];
 }
 

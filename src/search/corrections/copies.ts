@@ -5,7 +5,7 @@ import { serviceList } from "../../engine/ctl/ipvs.ts";
 import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import { isSameObject } from "../../inspect/failure/object.ts";
 import type { Step } from "../../inspect/fix/remedy.ts";
-import { copyAtHook, duplication } from "../../inspect/fix/rule-edits.ts";
+import { copyAtHook, duplication, endOf } from "../../inspect/fix/rule-edits.ts";
 import { forwardingName, routeTo } from "../../lab/network/underlay.ts";
 import { PRIVATE_PORTS } from "../../lab/network/wire-packet.ts";
 import { translates } from "../../lab/rules/action.ts";
@@ -29,7 +29,7 @@ const ruleText = ({ rule, object }: ListedSetting): string =>
 /** Adds the rule of another listing directly after a rule. */
 function copyAfter(config: Configuration, rule: RuleView, listing: string): Step[] {
   const next = siblingsOf(config, rule).find((one) => one.rule!.number === rule.number + 1)?.rule;
-  return duplication(rule, next ?? { ...rule, number: 0 }, listing);
+  return duplication(rule, next ?? endOf(rule), listing);
 }
 
 /** Puts the packet's port in place of a rule's list or range of ports, so that a copy serves no other. */

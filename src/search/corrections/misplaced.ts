@@ -10,7 +10,7 @@ import {
 import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { isSameRule } from "../../inspect/failure/object.ts";
 import { policyRuleSpec } from "../../inspect/fix/route-edits.ts";
-import { rehooking, relocation } from "../../inspect/fix/rule-edits.ts";
+import { endOf, rehooking, relocation } from "../../inspect/fix/rule-edits.ts";
 import { chainsOf } from "../../inspect/state/missing-rules.ts";
 import { forwardingName } from "../../lab/network/underlay.ts";
 import { letsPass, replacesAddress } from "../../lab/rules/action.ts";
@@ -40,26 +40,13 @@ import {
 import { callersOf, hookOf, includes, isContradictory, isFinal, isUseless, siblingsOf } from "./flaws.ts";
 import { isOfFamily, missedClauses, type SeenPacket } from "./packets.ts";
 
-/** Returns the listing of a rule at the place of another, or after it. */
-function placedText(rule: RuleView, place: RuleView, isAfter: boolean): string {
-  const position = place.number === 0 || isAfter ? "at the end" : `at position ${place.number}`;
-  return `${specText({ ...rule, chain: place.chain })}  # ${position} of ${place.chain}`;
+/** Returns the edit that moves a rule before another, or to the end of a chain. */
+function moved(setting: ListedSetting, place: RuleView, predicate: string, likelihood: Likelihood): Edit {
+  const rule = setting.rule!;
+  const position = place.number === 0 ? "at the end" : `at position ${place.number}`;
+  const working = `${specText({ ...rule, chain: place.chain })}  # ${position} of ${place.chain}`;
+  return corrected(setting, working, predicate, likelihood, relocation(rule, place));
 }
-
-const moved = (
-  setting: ListedSetting,
-  place: RuleView,
-  predicate: string,
-  likelihood: Likelihood,
-  isAfter = false,
-): Edit =>
-  corrected(
-    setting,
-    placedText(setting.rule!, place, isAfter),
-    predicate,
-    likelihood,
-    relocation(setting.rule!, place, isAfter),
-  );
 
 /** A rule that hides `later` ones may lack a condition, unless the firewall needs it as its last. */
 function isComplete(config: Configuration, first: ListedSetting, later: readonly ListedSetting[]): boolean {
@@ -127,16 +114,15 @@ function shadowed(config: Configuration, setting: ListedSetting, packet: SeenPac
     return [
       moved(
         first,
-        rule,
+        endOf(rule),
         `hides the ${hidden.length} rules after it, such as \`${setting.text}\``,
         likelihood,
-        true,
       ),
     ];
   const between = later.slice(0, later.indexOf(setting));
   if (between.some(lifts)) return [];
   if (!isException && between.some((one) => screensClients(one.rule!)))
-    return [moved(first, rule, `hides \`${setting.text}\``, likelihood, true)];
+    return [moved(first, endOf(rule), `hides \`${setting.text}\``, likelihood)];
   return [moved(setting, first.rule!, `comes too late, because \`${first.text}\` decides first`, likelihood)];
 }
 
@@ -329,12 +315,9 @@ export const misplacedDenials = ({ config }: Scene): Edit[] =>
         one?.action === "ACCEPT" && one.hook !== -1 && isBeside(one, rule) && !denies(config, one) ? one : [],
       );
     return distinct(exceptions, ({ chain }) => chain).map((place) =>
-      moved(
-        setting,
-        place,
-        `is in ${rule.chain}, but its exceptions are in ${place.chain}`,
-        { ...doubtful(`the traffic of ${rule.chain}`), cost: COSTS.useless },
-        true,
-      ),
+      moved(setting, endOf(place), `is in ${rule.chain}, but its exceptions are in ${place.chain}`, {
+        ...doubtful(`the traffic of ${rule.chain}`),
+        cost: COSTS.useless,
+      }),
     );
   });
