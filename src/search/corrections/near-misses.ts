@@ -19,7 +19,7 @@ import { mayMatch, onlyValue, tests, testsOnly } from "../../lab/rules/condition
 import { isSourceNat, type RuleView } from "../../lab/rules/view.ts";
 import { placeText } from "../../util/place-text.ts";
 import type { Edit } from "../listers/edit.ts";
-import { isDefaultDeny, isDrop } from "../listers/rules.ts";
+import { isDrop } from "../listers/rules.ts";
 import { bare, type Configuration, covers, isHost, isUplink, valuesIn } from "../settings/configuration.ts";
 import {
   type Change,
@@ -528,13 +528,7 @@ export const closestRules = ({ config, packets }: Scene): string[] =>
   packets.flatMap((packet) =>
     config.in(packet.ns).flatMap((setting) => {
       const { rule, text } = setting;
-      if (
-        rule?.stage !== "filter" ||
-        isDrop(rule) ||
-        !concerns(config, setting, packet) ||
-        packet.drop === undefined ||
-        !isDefaultDeny(packet.drop)
-      )
+      if (!packet.denial || rule?.stage !== "filter" || isDrop(rule) || !concerns(config, setting, packet))
         return [];
       const [clause, ...more] = missedClauses(setting, packet);
       const field = clause?.choices[0]?.[0];

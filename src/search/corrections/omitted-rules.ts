@@ -23,7 +23,7 @@ import {
   type RuleView,
   tableFamilyOf,
 } from "../../lab/rules/view.ts";
-import { isDefaultDeny, isDrop } from "../listers/rules.ts";
+import { isDrop } from "../listers/rules.ts";
 import { bare, type Configuration, covers, isHost, isUplink, valuesIn } from "../settings/configuration.ts";
 import { setElements } from "../settings/rule-settings.ts";
 import { type ListedSetting, valuesOf } from "../settings/setting.ts";
@@ -140,19 +140,11 @@ const jumps = atSettings(({ config }, setting, packet) => {
 });
 
 /** A port forward needs a filter rule with the same scope. */
-const admissions: Finder = ({ config }, { ns, met, drop, after, out = "", protocol, isReply, isOuter }) => {
+const admissions: Finder = ({ config }, { ns, met, denial, after, out = "", protocol, isReply, isOuter }) => {
   const forward = config
     .in(ns)
-    .find(({ rule }) => rule?.action === "DNAT" && met.some((one) => isSameRule(one, rule)));
-  if (
-    forward === undefined ||
-    drop === undefined ||
-    isReply ||
-    !isDefaultDeny(drop) ||
-    !tests(forward.rule, "dport") ||
-    after.dport === undefined
-  )
-    return [];
+    .find(({ rule }) => rule?.action === "DNAT" && met.some((one) => isSameRule(one, rule)))?.rule;
+  if (denial === undefined || isReply || !tests(forward, "dport") || after.dport === undefined) return [];
   // A filter rule for some outside clients shows that the author limits forwards there.
   const selects = (one: ListedSetting): boolean =>
     one.rule?.stage === "filter" &&
@@ -160,16 +152,16 @@ const admissions: Finder = ({ config }, { ns, met, drop, after, out = "", protoc
     tests(one.rule, "src") &&
     (tests(one.rule, "dport", "sport") ||
       !valuesOf(one, "src").some((value) => config.devicesToward(ns, value).includes(out)));
-  const hasOwnChains = siblingsOf(config, drop).some(({ rule }) => rule!.action === "chain");
+  const hasOwnChains = siblingsOf(config, denial).some(({ rule }) => rule!.action === "chain");
   const isSelective =
-    !tests(forward.rule, "src") &&
+    !tests(forward, "src") &&
     (isOuter || hasOwnChains || PRIVATE_PORTS.includes(after.dport) || config.in(ns).some(selects));
   const traffic: Traffic = {
     destinations: [after.dst!],
     ...serviceMatch(protocol, after.dport),
     kind: "translated",
   };
-  const predicate = `forwards the port to ${withPort(after.dst!, after.dport)}, but no rule of ${drop.chain} admits the translated request`;
+  const predicate = `forwards the port to ${withPort(after.dst!, after.dport)}, but no rule of ${denial.chain} admits the translated request`;
   const hasSets = ipSetsOf(ns).all().length > 0 || nftOf(ns).tables.some(({ sets }) => sets.length > 0);
   return isSelective || hasSets
     ? []
@@ -178,7 +170,7 @@ const admissions: Finder = ({ config }, { ns, met, drop, after, out = "", protoc
           objectAt(ns, "forward", `${after.dst} ${after.dport}`),
           "firewall",
           predicate,
-          insertion(drop, traffic, "ACCEPT"),
+          insertion(denial, traffic, "ACCEPT"),
           {
             doubt: "the new rule admits every client that the port forward accepts",
             cost: COSTS.omitted + COSTS.unlike + 1,
@@ -238,16 +230,10 @@ const inverseForwards = atSettings(({ config }, setting, { ns, before, out, isRe
 
 /** iptables sees only IPv4, and ip6tables only IPv6. */
 const otherFamily = atSettings((_, setting, packet) => {
-  const [{ rule }, { drop }] = [setting, packet];
+  const [{ rule }, { denial }] = [setting, packet];
+  if (rule?.action !== "ACCEPT" || denial?.chain !== rule.chain || isOfFamily(rule, packet)) return [];
   if (
-    rule?.action !== "ACCEPT" ||
-    drop?.chain !== rule.chain ||
-    isOfFamily(rule, packet) ||
-    !isDefaultDeny(drop)
-  )
-    return [];
-  if (
-    rule.origin.tool !== drop.origin.tool ||
+    rule.origin.tool !== denial.origin.tool ||
     !(tests(rule, "dport", "state") || (tests(rule, "in") && !isUplink(packet.ns, packet.in))) ||
     tests(rule, "src", "dst") ||
     missedClauses(setting, packet).length > 0
@@ -259,24 +245,24 @@ const otherFamily = atSettings((_, setting, packet) => {
     `${setting.text}  # also for ${other}`,
     `sees only ${own}, but the packet was ${other}`,
     { cost: COSTS.doubtful, doubt: `the rule may be meant only for ${own}` },
-    duplication(rule, drop),
+    duplication(rule, denial),
   );
 });
 
 /** Each chain that drops needs its own rule for replies. */
-const replyRules: Finder = ({ config }, { ns, drop, isReply }) => {
-  if (!isReply || drop === undefined || drop.hook === -1 || !isDefaultDeny(drop)) return [];
-  if (siblingsOf(config, drop).some((one) => tests(one.rule, "state"))) return [];
+const replyRules: Finder = ({ config }, { ns, denial, isReply }) => {
+  if (!isReply || denial === undefined || denial.hook === -1) return [];
+  if (siblingsOf(config, denial).some((one) => tests(one.rule, "state"))) return [];
   return config.in(ns).flatMap((setting) => {
     const { rule, text } = setting;
-    if (!admitsReplies(setting) || rule!.conditions.length > 1 || isDrop(rule!) || !isBeside(rule!, drop))
+    if (!admitsReplies(setting) || rule!.conditions.length > 1 || isDrop(rule!) || !isBeside(rule!, denial))
       return [];
     return completion(
-      objectAt(ns, "rule", `replies ${drop.chain}`),
+      objectAt(ns, "rule", `replies ${denial.chain}`),
       "firewall",
-      `admits replies with \`${text}\` in ${rule!.chain}, but not in ${drop.chain}`,
-      duplication(rule!, drop),
-      { cost: COSTS.omitted + COSTS.unlike, doubt: `that rule may belong in ${drop.chain} instead` },
+      `admits replies with \`${text}\` in ${rule!.chain}, but not in ${denial.chain}`,
+      duplication(rule!, denial),
+      { cost: COSTS.omitted + COSTS.unlike, doubt: `that rule may belong in ${denial.chain} instead` },
     );
   });
 };
@@ -287,13 +273,13 @@ const setsOf = ({ origin }: RuleView): unknown[] =>
     : origin.rule!.spec.matches.map((one) => one.name === "set" && one.set);
 
 /** A set holds the client, but no rule looks it up. */
-const unusedSets: Finder = ({ config }, { ns, before, after, protocol, drop, isReply }) => {
-  if (drop === undefined || isReply || after.dport === undefined || !isDefaultDeny(drop)) return [];
+const unusedSets: Finder = ({ config }, { ns, before, after, protocol, denial, isReply }) => {
+  if (denial === undefined || isReply || after.dport === undefined) return [];
 
   // The commands of ufw cannot name a set.
-  if (siblingsOf(config, drop).length === 0 || everyRule(ns).some(({ chain }) => chain.startsWith("ufw")))
+  if (siblingsOf(config, denial).length === 0 || everyRule(ns).some(({ chain }) => chain.startsWith("ufw")))
     return [];
-  const { origin } = drop;
+  const { origin } = denial;
   const sets = origin.tool === "nft" ? origin.chain.table.sets : ipSetsOf(ns).all();
   const used = everyRule(ns).flatMap(setsOf);
   return sets
@@ -307,7 +293,7 @@ const unusedSets: Finder = ({ config }, { ns, before, after, protocol, drop, isR
         "firewall",
         `has ${before.src} in the set ${name}, but no rule looks that set up`,
         insertion(
-          drop,
+          denial,
           { sourceSet: name, destinations: [after.dst!], ...serviceMatch(protocol, after.dport) },
           "ACCEPT",
         ),

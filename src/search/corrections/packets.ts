@@ -17,6 +17,7 @@ import { has } from "../../lab/rules/ranges.ts";
 import { dropRule, type RuleView, rulesAt, tableFamilyOf } from "../../lab/rules/view.ts";
 import { type MarkChange, markChanges, type Visit, visitsOf } from "../../lab/rules/visits.ts";
 import { distinct } from "../../util/group-by.ts";
+import { isDefaultDeny } from "../listers/rules.ts";
 import { type Field, fieldsOf, type ListedSetting, type PlacedClause } from "../settings/setting.ts";
 import { Vicinity } from "../settings/vicinity.ts";
 
@@ -37,6 +38,8 @@ export interface SeenPacket {
   /** The rules that acted on it here, and the one that dropped it. */
   readonly met: readonly RuleView[];
   readonly drop: RuleView | undefined;
+  /** `drop` again, if it takes whatever the firewall has not admitted. */
+  readonly denial?: RuleView;
   /** What the engine found at each rule that it reached here, by the engine's rule. */
   readonly visits?: ReadonlyMap<object, Visit>;
   readonly marks?: readonly MarkChange[];
@@ -125,7 +128,7 @@ function packetsAt(ns: NetNs, journey: Journey, hop: Hop, isReply: boolean): See
 
 /** Adds what the engine has recorded. At the end of a tunnel, the addresses tell the inner packet from the outer one. */
 function withEngineFacts(packet: SeenPacket, { trace }: PacketPath): SeenPacket {
-  const { ns, before, after } = packet;
+  const { ns, before, after, drop } = packet;
   const own = visitsOf(trace).filter(
     (one) =>
       one.ns === ns &&
@@ -134,6 +137,7 @@ function withEngineFacts(packet: SeenPacket, { trace }: PacketPath): SeenPacket 
   );
   return {
     ...packet,
+    ...(drop && isDefaultDeny(drop) && { denial: drop }),
     // In a chain that several hooks share, the closest match counts.
     visits: new Map(own.sort((a, b) => b.failed.length - a.failed.length).map((one) => [one.rule, one])),
     marks: markChanges(trace).filter(({ rule }) => rule.ns === ns),
