@@ -23,9 +23,8 @@ import { mayMatch } from "../../lab/rules/conditions.ts";
 import { isSourceNat } from "../../lab/rules/view.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Edit } from "../listers/edit.ts";
-import { type Configuration, valuesIn } from "../settings/configuration.ts";
+import { type Configuration, fieldsIn, valuesIn } from "../settings/configuration.ts";
 import { addedPolicyRules, addedRoutes } from "../settings/network-settings.ts";
-import { fieldsOf } from "../settings/setting.ts";
 import type { Finder } from "./correction.ts";
 import { atPackets, COSTS, completion } from "./correction.ts";
 import { bitsOf, isLoose } from "./marks.ts";
@@ -33,9 +32,7 @@ import { bitsOf, isLoose } from "./marks.ts";
 /** Returns the marks or tables that some object has in one role, and none in the other. */
 const unpaired = (config: Configuration, ns: NetNs, role: Role, other: Role): string[] =>
   distinct(
-    config
-      .in(ns)
-      .flatMap((one) => fieldsOf(one, role))
+    fieldsIn(config, ns, role)
       .filter((one) => isLoose(config, one, other))
       .map(({ value }) => value),
   );

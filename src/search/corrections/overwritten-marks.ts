@@ -4,6 +4,7 @@ import { hex } from "../../engine/libxtables/values.ts";
 import { isSameRule } from "../../inspect/failure/object.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import { type Edit, withRemedyFields } from "../listers/edit.ts";
+import { fieldsIn } from "../settings/configuration.ts";
 import { type Field, fieldsOf, type ListedSetting, rewritten } from "../settings/setting.ts";
 import { COSTS, corrected, type Scene, titleOf } from "./correction.ts";
 import { includes } from "./flaws.ts";
@@ -56,10 +57,8 @@ function overwrittenBy(
 }
 
 /** Warns of an object that acts on the packet with its `old` mark, and no longer with the mark that an edit leaves it. */
-function withLostTest(edit: Edit, readers: readonly ListedSetting[], old: number, now: number): Edit {
-  const test = readers
-    .flatMap((one) => fieldsOf(one, "mark"))
-    .find((one) => passesMark(one, old) && !passesMark(one, now));
+function withLostTest(edit: Edit, tests: readonly Field[], old: number, now: number): Edit {
+  const test = tests.find((one) => passesMark(one, old) && !passesMark(one, now));
   if (test === undefined) return edit;
   const note = `The request then no longer has the mark ${hex(old)}, which ${titleOf(test)} tests.`;
   return withRemedyFields(edit, { note });
@@ -69,22 +68,22 @@ export function overwriteEdit(scene: Scene, setting: ListedSetting): Edit | null
   const found = overwrittenBy(scene, setting);
   if (found === undefined) return null;
   const { test, setter, before, after } = found;
-  const settings = scene.config.in(setting.ns);
+  const tests = fieldsIn(scene.config, setting.ns, "mark");
   const predicate = `overwrites the mark ${test.value}, which ${titleOf(test)} tests`;
   const listing = masked(setting, test);
   if (listing !== undefined) {
     const doubt = "the line may be meant to replace the whole mark";
     const edit = corrected(setting, listing, predicate, { cost: COSTS.useless / 2, doubt });
-    return withLostTest(edit, settings, after, after | (before & bitsOf(test).mask));
+    return withLostTest(edit, tests, after, after | (before & bitsOf(test).mask));
   }
   // A narrower rule after a general one is meant to override it.
-  const earlier = settings.find(({ rule }) => isSameRule(rule, setter));
+  const earlier = scene.config.in(setting.ns).find(({ rule }) => isSameRule(rule, setter));
   if (earlier !== undefined && includes(earlier, setting) && !includes(setting, earlier)) return null;
   const edit = corrected(setting, skipping(setting, test), predicate, {
     cost: COSTS.doubtful + COSTS.unlike,
     doubt: "the line may be meant to replace that mark",
   });
-  return withLostTest(edit, settings, after, before);
+  return withLostTest(edit, tests, after, before);
 }
 
 export const overwrittenMarks = (scene: Scene): Edit[] =>
