@@ -230,17 +230,17 @@ export const confName = (dev: string | undefined, key: string, family: IpFamily 
 export const sysctl = (at: NetNs | string, name: string, value: string | number): Step[] =>
   run("sysctl", at, name, "sysctl", "-w", concatenated(`${name}=`, value));
 
+/** Returns the step that runs a variant of iptables or ip6tables, such as `iptables-legacy`. */
+export function xtables(at: NetNs | string, program: string, table: string, words: readonly Word[]): Step[] {
+  const kind = program.startsWith("ip6") ? "ip6tables" : "iptables";
+  const option = table === "filter" ? [] : ["-t", table];
+  return run(kind, at, table, program, ...option, ...words).map((one) => ({ ...one, program }));
+}
+
 export function iptables(at: NetNs | string, table: string, args: string | Word[], like: IpAddr = 0): Step[] {
-  const tool = isIp6(like) ? "ip6tables" : "iptables";
-  const program = typeof at === "string" ? tool : iptablesProgram(at, isIp6(like) ? "ip6" : "ip");
-  return run(
-    tool,
-    at,
-    table,
-    program,
-    ...(table === "filter" ? [] : ["-t", table]),
-    ...(typeof args === "string" ? wordsOf(args) : args),
-  ).map((one) => ({ ...one, program }));
+  const family = isIp6(like) ? "ip6" : "ip";
+  const program = typeof at === "string" ? `${family}tables` : iptablesProgram(at, family);
+  return xtables(at, program, table, typeof args === "string" ? wordsOf(args) : args);
 }
 
 /** Returns the step `nft VERB NOUN FAMILY TABLE WORDS`. */

@@ -14,7 +14,7 @@ import { ruleText } from "../../userland/net/nft/list.ts";
 import { HOOK_NAMES } from "../../userland/net/nft/parse/hook.ts";
 import { identityOf, type Placement } from "../state/missing-rules.ts";
 import { firewalldAdmission, isFirewallds } from "./firewalld.ts";
-import { nft, run, type Step } from "./remedy.ts";
+import { nft, run, type Step, xtables } from "./remedy.ts";
 import { anyOf, command, outputOf, pipeline, type Word } from "./shell-line.ts";
 import { iptablesMatch, nftMatch, type Traffic } from "./traffic.ts";
 import { ufwAdmission } from "./ufw.ts";
@@ -32,15 +32,9 @@ const withLastingDevices = (ns: NetNs, text: string): string =>
 
 function directEdit(rule: RuleView, verb: string, ...words: Word[]): Step[] {
   const { ns, table, chain, origin } = rule;
-  if (origin.tool === "nft") {
-    const lasting = words.map((word) => (typeof word === "string" ? withLastingDevices(ns, word) : word));
-    return nft(ns, origin.chain.table, verb, "rule", chain, ...lasting);
-  }
-  const program = programOf(rule);
-  const start = [program, ...(table === "filter" ? [] : ["-t", table]), verb, chain];
-  return run(origin.family === "ip6" ? "ip6tables" : "iptables", ns, table, ...start, ...words).map(
-    (one) => ({ ...one, program }),
-  );
+  if (origin.tool === "iptables") return xtables(ns, programOf(rule), table, [verb, chain, ...words]);
+  const lasting = words.map((word) => (typeof word === "string" ? withLastingDevices(ns, word) : word));
+  return nft(ns, origin.chain.table, verb, "rule", chain, ...lasting);
 }
 
 /** The kernel lets only one program change a table with the flag `owner`, and firewalld undoes changes at its next reload. */
@@ -279,9 +273,8 @@ export function natReplacement(rule: RuleView, change: Partial<NatTarget>, traff
 
 /** Adds a rule to its own chain, at a 0-based position or, for null, at the end. */
 export function copy(rule: RuleView, index: number | null): Step[] {
-  const { origin } = rule;
-  const isNft = origin.tool === "nft";
-  const words = isNft ? [origin.rule!.text()] : splitArgs(origin.rule!.text);
+  const isNft = rule.origin.tool === "nft";
+  const words = wordsOfRule(rule, specText(rule));
   if (index === null) return edit(rule, isNft ? "add" : "-A", ...words);
   const steps = isNft
     ? edit(rule, "insert", "index", index, ...words)
