@@ -10,7 +10,7 @@ import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import { stateCopy, stateId, tunnelText } from "../../inspect/causes/ipsec.ts";
 import { objectAt, ruleObject } from "../../inspect/failure/object.ts";
-import { run, type Step, setGateway } from "../../inspect/fix/remedy.ts";
+import { nft, run, type Step, setGateway } from "../../inspect/fix/remedy.ts";
 import { newChain, newPolicy } from "../../inspect/fix/rule-edits.ts";
 import { wordsOf } from "../../inspect/fix/shell-line.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -77,17 +77,14 @@ const terminated = (statement: string): string => (statement.endsWith(";") ? sta
 function containers(ns: NetNs): Setting[] {
   const container = (text: string, set: Step[]): Setting =>
     named(`the ${text}`, { object: objectAt(ns, "lost-rules"), code: "firewall", set, isContainer: true });
-  const nft = nftOf(ns).tables.flatMap((table) => {
+  const native = nftOf(ns).tables.flatMap((table) => {
     const id = `${table.family} ${table.name}`;
     const declared = (kind: string, name: string, properties: readonly string[]): Setting => {
       const block = properties.length === 0 ? "" : ` { ${properties.map(terminated).join(" ")} }`;
-      return container(
-        `${kind} ${id} ${name}`,
-        run("nft", ns, table.name, "nft", `add ${kind} ${id} ${name}${block}`),
-      );
+      return container(`${kind} ${id} ${name}`, nft(ns, table, "add", kind, name + block));
     };
     return [
-      container(`table ${id}`, run("nft", ns, table.name, "nft", "add", "table", table.family, table.name)),
+      container(`table ${id}`, nft(ns, table, "add", "table")),
       ...table.sets.map((set) =>
         declared(set.spec.data === null ? "set" : "map", set.name, setProperties(set)),
       ),
@@ -105,7 +102,7 @@ function containers(ns: NetNs): Setting[] {
   const ipSets = ipSetsOf(ns).all();
   const names = new Set([...ipSets, ...nftOf(ns).tables.flatMap(({ sets }) => sets)].map(({ name }) => name));
   return [
-    ...nft,
+    ...native,
     ...chains,
     ...ipSets.map(({ name, set }) =>
       container(
