@@ -27,24 +27,22 @@ export function wordChanges(present: string, working: string): WordChange[] {
 }
 
 /** The words that a listing shortens. */
-const SHORT_FORMS: ReadonlyMap<string, string> = new Map(
-  Object.entries({
-    "--source": "-s",
-    "--src": "-s",
-    "--destination": "-d",
-    "--dst": "-d",
-    "--in-interface": "-i",
-    "--out-interface": "-o",
-    "--source-port": "--sport",
-    "--destination-port": "--dport",
-    "--masquerading": "-m",
-    "--gatewaying": "-g",
-  }),
-);
+const SHORT_FORMS: Readonly<Record<string, string>> = {
+  "--source": "-s",
+  "--src": "-s",
+  "--destination": "-d",
+  "--dst": "-d",
+  "--in-interface": "-i",
+  "--out-interface": "-o",
+  "--source-port": "--sport",
+  "--destination-port": "--dport",
+  "--masquerading": "-m",
+  "--gatewaying": "-g",
+};
 
 /** Returns what a literal becomes, if it spells the old word, or the part of it that changes. */
 function respelled(literal: string, { old, now }: WordChange): string | undefined {
-  if (literal === old || SHORT_FORMS.get(literal) === old) return now;
+  if (literal === old || SHORT_FORMS[literal] === old) return now;
   if (literal.toLowerCase() === old) return now.toUpperCase();
   if (Number(literal) === Number(old) && Number.isInteger(Number(now)))
     return literal.startsWith("0x") ? `0x${Number(now).toString(16)}` : `${Number(now)}`;
