@@ -3,7 +3,7 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { NftTable } from "../../engine/netfilter/nft/nft-table.ts";
-import { type IpAddr, type IpFamily, isIp6 } from "../../engine/wire/ip-address.ts";
+import { type IpAddr, type IpFamily, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { deviceArguments } from "../../userland/net/ip/link-args.ts";
 import { iptablesProgram } from "../../userland/net/iptables/backend.ts";
 import { distinct } from "../../util/group-by.ts";
@@ -247,16 +247,15 @@ export function iptables(at: NetNs | string, table: string, args: string | Word[
 export const nft = (ns: NetNs, table: NftTable, verb: string, noun: string, ...words: Word[]): Step[] =>
   run("nft", ns, table.name, "nft", verb, noun, table.family, table.name, ...words);
 
+/** Returns the step that changes a route or a policy rule. `args` follow `ip`. */
+export const routing = (at: NetNs | string, object: string, args: string, family: IpFamily = 4): Step[] =>
+  run("route", at, object, "ip", ...(family === 6 ? ["-6"] : []), ...wordsOf(args));
+
 export const ipRule = (at: NetNs | string, object: string, args: string, like: IpAddr): Step[] =>
-  run("route", at, object, ...wordsOf(`ip ${isIp6(like) ? "-6 " : ""}rule add ${args}`));
+  routing(at, object, `rule add ${args}`, ipFamily(like));
 
 export const ipRoute = (at: NetNs | string, verb: string, prefix: string, hop = ""): Step[] =>
-  run(
-    "route",
-    at,
-    prefix,
-    ...wordsOf(`ip ${/:/.test(prefix + hop) ? "-6 " : ""}route ${verb} ${prefix} ${hop}`),
-  );
+  routing(at, prefix, `route ${verb} ${prefix} ${hop}`, /:/.test(prefix + hop) ? 6 : 4);
 
 export const ipLink = (at: NetNs | string, dev: string, setting: string): Step[] =>
   run("interface", at, dev, "ip", "link", "set", ...deviceArguments(dev), ...wordsOf(setting));

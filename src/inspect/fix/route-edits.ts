@@ -11,15 +11,12 @@ import { DEFAULT_IP_OPTIONS } from "../../userland/net/ip/ip-options.ts";
 import { ruleText } from "../../userland/net/ip/ip-rule.ts";
 import { parseRouteFilter } from "../../userland/net/ip/route-filter.ts";
 import { routeText } from "../../userland/net/ip/route-format.ts";
-import { ipRoute, ipRule, run, type Step } from "./remedy.ts";
-import { wordsOf } from "./shell-line.ts";
+import { ipRoute, ipRule, routing, run, type Step } from "./remedy.ts";
 
 /** The flags that `ip route` prints, but does not accept. */
 const STATES = ["linkdown", "dead"];
 
 const FIRST_SPARE_TABLE = 100;
-
-const ip = (family: IpFamily | undefined): string[] => (family === 6 ? ["ip", "-6"] : ["ip"]);
 
 /** Returns the arguments of `ip route` that describe a route. */
 export function routeSpec(ns: NetNs, route: FibAlias): string {
@@ -35,7 +32,7 @@ export const routeEdit = (
   verb: "add" | "replace" | "del",
   route: FibAlias,
   spec: string = routeSpec(ns, route),
-): Step[] => run("route", ns, "routes", ...ip(route.family), "route", verb, ...wordsOf(spec));
+): Step[] => routing(ns, "routes", `route ${verb} ${spec}`, route.family);
 
 /** Returns the step that gives a route of the main table another next hop, such as `via 10.1.0.1 dev eth0`. */
 export function rerouting(ns: NetNs, route: FibAlias, hop: string): Step[] {
@@ -71,7 +68,7 @@ export function replyTable(own: Attachment, gateway: IpAddr, selector: string, c
 
 /** Returns the step that deletes learned gateways and path MTUs. */
 export const cacheFlush = (ns: NetNs, family: IpFamily): Step[] =>
-  run("entry", ns, "routes", ...ip(family), "route", "flush", "cache");
+  run("entry", ns, "routes", "ip", ...(family === 6 ? ["-6"] : []), "route", "flush", "cache");
 
 /** Returns the step that leaves the MTU of a route to its device. */
 export const mtuRemoval = (ns: NetNs, route: FibAlias): Step[] =>
@@ -86,4 +83,4 @@ export const policyRuleEdit = (
   verb: "add" | "del",
   rule: FibRule,
   spec: string = policyRuleSpec(ns, rule),
-): Step[] => run("route", ns, "rules", ...ip(rule.family), "rule", verb, ...wordsOf(spec));
+): Step[] => routing(ns, "rules", `rule ${verb} ${spec}`, rule.family);
