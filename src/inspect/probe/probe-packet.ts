@@ -3,38 +3,23 @@
 import type { DropReasonName } from "../../engine/core/drop-reason.ts";
 import type { Dst } from "../../engine/core/dst.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { SkbPool } from "../../engine/core/skb-pool.ts";
 import {
   HANDSHAKE_TOS,
   INITIATION_LEN,
   MESSAGE_DATA,
   MESSAGE_HANDSHAKE_INITIATION,
 } from "../../engine/drivers/wireguard/messages.ts";
-import { ipDefaultTtl } from "../../engine/ipv4/ip-output.ts";
+import { ipBuildHeader, ipDefaultTtl } from "../../engine/ipv4/ip-output.ts";
 import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
-import { viewOf } from "../../engine/packet/decode.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { RawSock } from "../../engine/socket/raw-sock.ts";
 import { skRouteOutput } from "../../engine/socket/sock-route.ts";
 import { dstAdvmss } from "../../engine/tcp/tcp-window.ts";
 import { ETH_HLEN, ETH_P_IP, setEthDst, setEthType } from "../../engine/wire/ethernet.ts";
 import { ipBaseHeaderLen, ipHeaderLen, ipProtocol, l4ChecksumSet } from "../../engine/wire/inet.ts";
-import { type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
-import {
-  IP_DF,
-  IP_HLEN,
-  IPPROTO_TCP,
-  IPPROTO_UDP,
-  ipChecksumSet,
-  setIpDaddr,
-  setIpFragOff,
-  setIpId,
-  setIpSaddr,
-  setIpTos,
-  setIpTotLen,
-  setIpTtlProto,
-  setIpVersionIhl,
-} from "../../engine/wire/ipv4.ts";
-import { IP6_HLEN, writeIp6Header } from "../../engine/wire/ipv6.ts";
+import type { IpAddr } from "../../engine/wire/ip-address.ts";
+import { IP_HLEN, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { TCP_HLEN, TCP_SYN, writeTcp } from "../../engine/wire/tcp.ts";
 import { UDP_HLEN, writeUdp } from "../../engine/wire/udp.ts";
 import { VXLAN_HLEN, vxlanWrite } from "../../engine/wire/vxlan.ts";
@@ -120,8 +105,8 @@ const MAX_IP_BYTES = 0xffff;
 const INNER = { source: 0x0a00_0002, address: 0x0a00_0003, port: 80, ttl: 64 };
 
 /** A check of a large cluster sends 100,000 probes. The kernel copies each, so they share one buffer. */
-const scratch = new Uint8Array(MAX_IP_BYTES);
-const view = viewOf(scratch);
+const scratch = new SkbPool().alloc(MAX_IP_BYTES);
+const { bytes, view } = scratch;
 
 function payloadBytes({ proto, tunnel }: ProbePacket): number {
   if (proto !== IPPROTO_UDP) return proto === IPPROTO_TCP ? SYN_HLEN : ESP_BYTES;
@@ -135,40 +120,19 @@ export function sourcePortOf({ from, sport }: ProbePacket, id: number): number {
   return sport ?? Math.min(high, low + (((2 * id) % (high - low + 1)) | 1));
 }
 
-type Header = Record<"source" | "address" | "proto" | "ttl" | "id" | "tos" | "flags", number>;
-
-function writeIpHeader(
-  at: number,
-  end: number,
-  { source, address, proto, ttl, id, tos, flags }: Header,
-): void {
-  if (isIp6(address)) {
-    writeIp6Header(view, at, source, address, proto, tos, ttl, end - at - IP6_HLEN);
-    return;
-  }
-  setIpVersionIhl(view, at, IP_HLEN);
-  setIpTos(view, at, tos);
-  setIpTotLen(view, at, end - at);
-  setIpId(view, at, id);
-  setIpFragOff(view, at, flags);
-  setIpTtlProto(view, at, (ttl << 8) | proto);
-  setIpSaddr(view, at, source);
-  setIpDaddr(view, at, address);
-  ipChecksumSet(view, at);
-}
-
 function writeSyn(at: number, sport: number, port: number): void {
   writeTcp(view, at, sport, port, 0, 0, SYN_HLEN, TCP_SYN, SYN_WINDOW);
-  scratch.set(SYN_OPTIONS, at + TCP_HLEN);
+  bytes.set(SYN_OPTIONS, at + TCP_HLEN);
 }
 
 /** The frame has no source MAC address, so the overlay discards it, and learns nothing from it. */
-function writeVxlan(udp: number, end: number, vni: number, sport: number, id: number): void {
+function writeVxlan(udp: number, vni: number, sport: number, id: number): void {
   const ip = udp + INNER_IP;
   vxlanWrite(view, udp + UDP_HLEN, vni);
   setEthDst(view, ip - ETH_HLEN, 0x0242, 0);
   setEthType(view, ip - ETH_HLEN, ETH_P_IP);
-  writeIpHeader(ip, end, { ...INNER, proto: IPPROTO_TCP, id, tos: 0, flags: IP_DF });
+  scratch.data = ip + IP_HLEN;
+  ipBuildHeader(scratch, INNER.source, INNER.address, IPPROTO_TCP, 0, INNER.ttl, true, id);
   writeSyn(ip + IP_HLEN, sport, INNER.port);
   l4ChecksumSet(view, ip);
 }
@@ -182,17 +146,19 @@ function packetOf(probe: ProbePacket, source: IpAddr, sport: number, dst: Dst, i
   // Sockets set DF, and tunnels do not. A full-size datagram always stands for that of a tunnel.
   const hasDf = proto === IPPROTO_TCP || (proto === IPPROTO_UDP && (tunnel ?? lengthBytes) === undefined);
   const [ttl, tos] = [ipDefaultTtl(dst, address), isHandshake ? HANDSHAKE_TOS : 0];
-  scratch.fill(0, 0, end);
-  writeIpHeader(0, end, { source, address, proto, ttl, id, tos, flags: hasDf ? IP_DF : 0 });
+  bytes.fill(0, 0, end);
+  scratch.data = at;
+  scratch.tail = end;
+  ipBuildHeader(scratch, source, address, proto, tos, ttl, hasDf, id);
   if (proto === IPPROTO_UDP) writeUdp(view, at, sport, port, end - at);
   if (proto === IPPROTO_TCP) {
     writeSyn(at, sport, port);
     view.setUint16(at + TCP_HLEN + 2, dstAdvmss(from, dst, address));
-  } else if (typeof tunnel === "number") writeVxlan(at, end, tunnel, sport, id);
-  else if (tunnel) scratch[at + UDP_HLEN] = isHandshake ? MESSAGE_HANDSHAKE_INITIATION : MESSAGE_DATA;
+  } else if (typeof tunnel === "number") writeVxlan(at, tunnel, sport, id);
+  else if (tunnel) bytes[at + UDP_HLEN] = isHandshake ? MESSAGE_HANDSHAKE_INITIATION : MESSAGE_DATA;
   view.setInt32(at + tagOffset(proto), (id << 16) | TAG);
   l4ChecksumSet(view, 0);
-  return scratch.subarray(0, end);
+  return bytes.subarray(0, end);
 }
 
 /** Sends the probe with an ID. Returns the error if the kernel rejects it, or null. */
