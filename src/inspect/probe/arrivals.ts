@@ -34,7 +34,7 @@ const MAX_STEP_NS = 250 * MS;
 
 export const isComplete = (state: ProbeState): boolean => state === "unusual" || state === "passed";
 
-/** Watches the IPv4 probes with consecutive IDs from its construction until `stop`. */
+/** Watches the IPv4 probes with consecutive IDs from its construction until the end of `wait`. */
 export class Arrivals {
   readonly states: ProbeState[];
   private readonly lab: Lab;
@@ -59,11 +59,8 @@ export class Arrivals {
       this.lab.wait(stepNs);
       waitedNs += stepNs;
     }
-    return waitedNs;
-  }
-
-  stop(): void {
     this.lab.pool.witness = null;
+    return waitedNs;
   }
 
   /** Returns the index of the probe that a packet is, or -1. */

@@ -245,7 +245,6 @@ export function traceOnce(
   repeatLostCalls(lab);
   const errors = sender(lab, probes, firstId);
   const waitedNs = arrivals.wait(waitNs);
-  arrivals.stop();
   lab.wait(Math.min(waitNs - waitedNs, waitedNs + RESPONSE_NS));
   capture.stop();
   const diagnoser = new Diagnoser(lab, capture.recorder, { isProbe: true });

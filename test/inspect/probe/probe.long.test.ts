@@ -242,7 +242,6 @@ describe("the arrivals", () => {
     const arrivals = new Arrivals(lab, [probeIn(lab, watched)], id);
     sendProbe(probeIn(lab, sent), id);
     const waitedNs = arrivals.wait(SEC);
-    arrivals.stop();
     expect([arrivals.states, waitedNs, waitedNs === SEC, lab.pool.witness]).toEqual([
       [state],
       lab.sim.now - now,
