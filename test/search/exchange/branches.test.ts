@@ -121,7 +121,7 @@ test("a branch takes all flows, until its work ends", () => {
 });
 
 test("failing branches are described by their common choices", () => {
-  const [a, b, c, none] = ["a", "b", "c", ""].map((text) => ({ text, force: () => () => {} }));
+  const [a, b, c, none] = ["a", "b", "c", ""].map((text) => ({ text, force: () => [] }));
   const all = [
     [a, c],
     [a, none],
