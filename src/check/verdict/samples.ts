@@ -3,10 +3,13 @@
 import { RANK } from "../../lab/samples.ts";
 import type { ProvenCause } from "../../search/cause.ts";
 import type { Loss } from "../../search/exchange/loss.ts";
-import { sampleExchange, sampleFailures } from "../../search/exchange/samples.ts";
+import { sampleExchange } from "../../search/exchange/samples.ts";
 import type { Testbed } from "../../search/exchange/testbed.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Call } from "../calls/calls.ts";
+
+/** The most failed calls that get a capture. */
+const MAX_FAILURES = 8;
 
 /** Takes one call of each duty that has no failure, between two machines if there is one. */
 export function sampleWorkingCalls(
@@ -40,8 +43,7 @@ export function sampleFailedCalls(
     ...proven.map((one) => one.losses),
     ...groupBy(others, ({ place, cause }) => `${place.machine} ${cause}`),
   ];
-  sampleFailures(
-    testbed,
-    groups.flatMap(([first]) => first?.exchange ?? []),
-  );
+  const calls = groups.flatMap(([first]) => first?.exchange ?? []);
+  for (const [i, call] of calls.slice(0, MAX_FAILURES).entries())
+    sampleExchange(testbed, `failed-call-${i + 1}`, call, RANK.failure);
 }

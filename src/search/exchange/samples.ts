@@ -2,13 +2,10 @@
 
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { placeOf } from "../../lab/network/underlay.ts";
-import { type Caption, RANK, sampled, takesSamples } from "../../lab/samples.ts";
+import { type Caption, sampled, takesSamples } from "../../lab/samples.ts";
 import { type Exchange, type FailedConnection, runExchanges } from "./exchange.ts";
 import { isInternet } from "./internet.ts";
 import type { Testbed } from "./testbed.ts";
-
-/** The most failed exchanges that get a capture. */
-const MAX_FAILURES = 8;
 
 export function endsText({ from, address, port, protocol }: Exchange): string {
   const client = isInternet(from.kernel.name) ? "outside" : placeOf(from);
@@ -33,9 +30,4 @@ export function sampleExchange(
     sampled(lab, name, () => runExchanges(lab, group), captionOf),
   );
   testbed.trials = trials;
-}
-
-export function sampleFailures(testbed: Testbed, exchanges: readonly Exchange[]): void {
-  for (const [i, one] of exchanges.slice(0, MAX_FAILURES).entries())
-    sampleExchange(testbed, `failed-call-${i + 1}`, one, RANK.failure);
 }

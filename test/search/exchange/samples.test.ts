@@ -5,7 +5,6 @@ import { type Call, withServer } from "../../../src/check/calls/calls.ts";
 import { sampleFailedCalls, sampleWorkingCalls } from "../../../src/check/verdict/samples.ts";
 import { type Caption, RANK, setSampler } from "../../../src/lab/samples.ts";
 import type { Loss } from "../../../src/search/exchange/loss.ts";
-import { sampleFailures } from "../../../src/search/exchange/samples.ts";
 import type { Testbed } from "../../../src/search/exchange/testbed.ts";
 import { sampleFailingRequest } from "../../../src/search/request.ts";
 import { changed, hostOf, ip, ROUTED, startLab } from "../../support/labs.ts";
@@ -47,6 +46,8 @@ const call = (port: number, keys: Partial<Call> = {}): Call =>
     servers: [db],
     ...keys,
   });
+const loss = (port: number, machine: string, keys: Partial<Call> = {}) =>
+  ({ exchange: call(port, keys), place: { machine } }) as Loss<Call>;
 const failed = (number: number, port: number) =>
   `failed-call-${number} ${RANK.failure}: app -> 10.2.0.10:${port}/udp, which fails`;
 
@@ -65,15 +66,13 @@ test("each duty without a failure shows one call, between two machines if it can
 });
 
 test("at most eight calls are repeated, and only those that fail again are kept", () => {
-  const calls = [100, 2, 3, 4, 5, 6, 7, 8, 9].map((port) => call(port));
-  expect(samples((testbed) => sampleFailures(testbed, calls))).toEqual(
+  const losses = [100, 2, 3, 4, 5, 6, 7, 8, 9].map((port) => loss(port, `n${port}`));
+  expect(samples((testbed) => sampleFailedCalls(testbed, [], losses))).toEqual(
     [2, 3, 4, 5, 6, 7, 8].map((port) => failed(port, port)),
   );
 });
 
 test("each cause shows one call, and so does each place at which other required calls end", () => {
-  const loss = (port: number, machine: string, keys: Partial<Call> = {}) =>
-    ({ exchange: call(port, keys), place: { machine } }) as Loss<Call>;
   const cured = [loss(1, "a"), loss(2, "b")];
   const others = [loss(3, "a"), loss(4, "a"), loss(5, "c", { option: "visit" }), loss(6, "d")];
   expect(
