@@ -7,7 +7,7 @@ import { SEC } from "../../engine/sim/sim.ts";
 import { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { tcpReset } from "../../engine/tcp/tcp-state.ts";
 import { devicesOf, ownKey, peerKey } from "../../inspect/causes/wireguard.ts";
-import { ipsecEndsOf } from "../../lab/ipsec-tunnel.ts";
+import { type IpsecEnd, ipsecEndsOf } from "../../lab/ipsec-tunnel.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespacesOf } from "../../lab/network/underlay.ts";
 import { withLinks } from "./conditions.ts";
@@ -29,12 +29,14 @@ const callingPeers = (lab: Lab): WgPeer[] =>
     peers.filter(({ keepaliveSec }) => dev.isUp && keepaliveSec > 0),
   );
 
+const ipsecEnds = (lab: Lab): IpsecEnd[] => namespacesOf(lab).flatMap(ipsecEndsOf);
+
 const sendKeepalive = (peer: WgPeer): void => void inKernel(peer.wg.dev.ns, () => peer.sendKeepalive());
 
 /** Sends the next keepalives of all tunnels now, except those with a longer interval than `longestSec`. */
 export function sendKeepalives(lab: Lab, isPeerInDoubt: boolean, longestSec = Infinity): void {
   for (const peer of callingPeers(lab)) if (peer.keepaliveSec <= longestSec) sendKeepalive(peer);
-  for (const end of namespacesOf(lab).flatMap(ipsecEndsOf))
+  for (const end of ipsecEnds(lab))
     if (end.tunnel.keepaliveSec <= longestSec) inKernel(end.ns, () => end.sendKeepalives(isPeerInDoubt));
 }
 
@@ -66,7 +68,7 @@ export function forgetAll(lab: Lab): void {
  */
 export function coldStart(lab: Lab, order: "together" | "in turn"): void {
   forgetAll(lab);
-  for (const end of namespacesOf(lab).flatMap(ipsecEndsOf)) inKernel(end.ns, () => end.callAll());
+  for (const end of ipsecEnds(lab)) inKernel(end.ns, () => end.callAll());
   const peers = callingPeers(lab);
   if (order === "in turn" && peers.length > 0) {
     peers.filter((peer) => ownKey(peer.wg) < peerKey(peer)).forEach(sendKeepalive);
@@ -77,12 +79,7 @@ export function coldStart(lab: Lab, order: "together" | "in turn"): void {
 
 /** Returns the time after a keepalive at which a mapping is most likely gone, or 0 if the keepalives hold each usual one. */
 function silenceSec(lab: Lab): number {
-  const senders = [
-    ...callingPeers(lab),
-    ...namespacesOf(lab)
-      .flatMap(ipsecEndsOf)
-      .map(({ tunnel }) => tunnel),
-  ];
+  const senders = [...callingPeers(lab), ...ipsecEnds(lab).map(({ tunnel }) => tunnel)];
   const longest = senders.reduce((most, { keepaliveSec }) => Math.max(most, keepaliveSec || Infinity), 0);
   return longest > SHORTEST_MAPPING_SEC ? Math.min(longest - BEFORE_KEEPALIVE_SEC, LONGEST_MAPPING_SEC) : 0;
 }
