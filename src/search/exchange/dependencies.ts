@@ -2,7 +2,7 @@
 
 import { type Exchange, runExchanges } from "./exchange.ts";
 import { type Frame, filterFrames } from "./frames.ts";
-import { RP_FILTER, type Stress, stressesFor } from "./stresses.ts";
+import { type Stress, stressesFor } from "./stresses.ts";
 import type { Testbed } from "./testbed.ts";
 import type { Dependency } from "./types.ts";
 
@@ -18,10 +18,7 @@ function runUnder(testbed: Testbed, exchanges: readonly Exchange[], stresses: re
   const frames = new Map<string, Frame>();
   const droppedKeys = new Set(stresses.flatMap(({ dropped }) => dropped ?? []).map(frameKey));
   const working = testbed.onBranches(exchanges, [], (group) => {
-    for (const { strict, routed } of stresses) {
-      strict?.sysctl.set(RP_FILTER, "1");
-      if (routed !== undefined) routed.replySource = "route";
-    }
+    for (const stress of stresses) stress.apply?.();
     filterFrames(testbed.lab, (frame) => {
       const key = frameKey(frame);
       frames.set(key, frame);

@@ -6,6 +6,7 @@ import { addressesOf } from "../../engine/ctl/address.ts";
 import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import { formatIp, type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_GRE, IPPROTO_IPIP } from "../../engine/wire/ipv4.ts";
+import { override } from "../../inspect/snapshot/in-snapshot.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, hasAddress, isRouter, namespacesOf, placeOf } from "../../lab/network/underlay.ts";
 import { socketsIn } from "./exchange.ts";
@@ -17,14 +18,12 @@ export interface Stress {
   readonly row: Dependency;
   /** The links drop the frames that equal this one. */
   readonly dropped?: Frame;
-  /** This namespace gets a strict reverse path filter. */
-  readonly strict?: NetNs;
-  /** This socket takes the source of its replies from the route. */
-  readonly routed?: UdpSock;
+  /** Changes a namespace or a socket. The testbed's snapshot undoes it. */
+  apply?(): void;
 }
 
 /** Linux uses the larger of this value and that of the interface, so a loose interface stays loose. */
-export const RP_FILTER = "net.ipv4.conf.all.rp_filter";
+const RP_FILTER = "net.ipv4.conf.all.rp_filter";
 
 const TUNNEL_NAMES: ReadonlyMap<number, string> = new Map([
   [IPPROTO_IPIP, "IP-in-IP"],
@@ -99,7 +98,7 @@ function statefulFirewall(
 function strictFilter(ns: NetNs): Stress {
   const place = placeOf(ns);
   const message = `${place} gets packets on an interface that does not lead back to their source. rp_filter=1, the default of RHEL, drops them. Correct the route, or loosen the filter.`;
-  return { row: { kind: "rp-filter", place, message }, strict: ns };
+  return { row: { kind: "rp-filter", place, message }, apply: () => ns.sysctl.set(RP_FILTER, "1") };
 }
 
 /** A dump shows the real setting, and an invented machine has none. */
@@ -115,10 +114,11 @@ const routedReplies = (lab: Lab): Stress[] =>
     .flatMap(socketsIn)
     .filter((sk) => sk instanceof UdpSock)
     .filter(({ replySource, rcvSaddr }) => replySource === "unknown" && rcvSaddr === 0)
-    .map((routed) => {
-      const place = placeOf(routed.ns);
-      const message = `The server on ${routed.sport}/udp of ${place} is a stand-in, and the route gives its replies another source than the client called. The real one must reply from the called address (IP_PKTINFO), or be bound to it.`;
-      return { row: { kind: "reply-source", place, message }, routed };
+    .map((sk) => {
+      const place = placeOf(sk.ns);
+      const message = `The server on ${sk.sport}/udp of ${place} is a stand-in, and the route gives its replies another source than the client called. The real one must reply from the called address (IP_PKTINFO), or be bound to it.`;
+      const row: Dependency = { kind: "reply-source", place, message };
+      return { row, apply: () => override(sk, { replySource: "route" }) };
     });
 
 /** Returns the stresses that could matter to a trial with these frames: one list for each kind, in the frames' order. */
