@@ -173,7 +173,11 @@ function hopOf(hop: PathHop, trace: PacketTrace): Hop {
 /** Returns the protocol fields of a packet, without the cost of building its journey. */
 export function summaryOf({ bytes, stops }: PacketPath): PacketSummary {
   const { proto } = stops[0].ends;
-  if (proto === PROTO_ARP) return { protocol: "arp", length: ARP_LEN };
+  return proto === PROTO_ARP ? { protocol: "arp", length: ARP_LEN } : ipSummaryOf(bytes, proto);
+}
+
+/** The same for the bytes of an IP packet with the protocol `proto`. */
+export function ipSummaryOf(bytes: Uint8Array, proto: number): PacketSummary {
   const view = viewOf(bytes);
   const l4 = ipHeaderLen(view, 0);
   const is6 = isIp6Header(view, 0);
