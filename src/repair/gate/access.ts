@@ -15,6 +15,7 @@ import {
   type Attachment,
   applianceOn,
   contains,
+  hopText,
   interfacesWith,
   isInvented,
   matchingRoute,
@@ -26,7 +27,7 @@ import { listText } from "../../util/list-text.ts";
 import { type Effects, note } from "../trial/goal.ts";
 import { isDumped } from "../trial/trial.ts";
 import type { RouterTraffic } from "./routers.ts";
-import { type Exit, type Login, type LoginResult, probeLogins, SSH_PORT } from "./ssh-probes.ts";
+import { type Login, probeLogins, SSH_PORT } from "./ssh-probes.ts";
 import { STRANGER } from "./stand-ins.ts";
 
 /** The most addresses that each machine of the lab calls. Those of the changed machines come first. */
@@ -39,7 +40,7 @@ interface Access extends Login {
   /** The client's machine or network, in a sentence. */
   readonly origin: string;
   /** The interface and next hop that lead to an assumed client. */
-  readonly exit?: Exit;
+  readonly exit?: string;
   /** The machines of the lab in an assumed client's prefix. */
   readonly neighbours?: readonly string[];
   /** Nothing shows that another next hop leads there too. */
@@ -83,11 +84,12 @@ function assumedAccesses(lab: Lab, own: readonly Attachment[], hosts: readonly A
       (one) => prefixLen > 0 && one.machine !== server && contains(prefix, one.addr),
     );
     return {
-      client: { address, device: dev.name },
+      client: address,
+      device: dev.name,
       server,
       address: own.find((one) => contains(one, nextHop))?.addr ?? addr,
       origin: prefixLen === 0 ? "the internet" : subnetText(prefix),
-      exit: { device: dev.name, nextHop },
+      exit: hopText(dev, nextHop),
       neighbours: others.map(({ machine }) => machine),
       // Where the lab has a host, its own connections judge a new path.
       needsExit: prefixLen > 0 && others.length === 0,
@@ -127,9 +129,6 @@ function accessesOf(
   ];
 }
 
-const takesRoute = ({ exit }: Access, result: LoginResult): boolean =>
-  exit?.device === result.exit?.device && exit?.nextHop === result.exit?.nextHop;
-
 const MAX_NAMED = 4;
 const serversOf = (all: readonly Access[]): string =>
   listText(distinct(all.map(({ server }) => server)), MAX_NAMED);
@@ -157,8 +156,8 @@ export function accessEffects(
     interfacesWith(after, address).some(({ dev }) => addressesOf(dev)[0]?.local !== address);
   const lost = compared
     .filter((one) => !isGivenAway(one))
-    .filter((one) => one.was.isServed && takesRoute(one, one.was))
-    .filter((one) => !one.is.isServed || (one.needsExit && !takesRoute(one, one.is)));
+    .filter((one) => one.was.isServed && one.was.exit === one.exit)
+    .filter((one) => !one.is.isServed || (one.needsExit && one.is.exit !== one.exit));
   const locked = lost.filter(({ client, is }) => typeof client === "string" || is.isFiltered);
   const isOfRouter = ({ client, address }: Access): boolean =>
     routers?.hasPacket(typeof client === "string" ? client : null, address) === true;
@@ -177,12 +176,12 @@ export function accessEffects(
       : `it stops connections from ${one.origin} to ${target}, such as a login`;
   };
   // If the repair connects the lab's hosts of a prefix, only the clients on the old interface lose their route.
-  const placeOfLoss = ({ server, origin, exit, neighbours = [] }: Access): string =>
+  const placeOfLoss = ({ server, origin, device, neighbours = [] }: Access): string =>
     compared.some(
       (one) =>
         one.server === server && neighbours.includes(one.origin) && !one.was.isServed && one.is.isServed,
     )
-      ? `on ${exit!.device}`
+      ? `on ${device}`
       : `in ${origin}`;
   const admitted = compared.filter(
     (one) => one.was.isFiltered && one.is.isServed && !reaches(one, "was") && hasSshd(one),

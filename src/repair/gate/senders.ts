@@ -1,20 +1,13 @@
 /** Chooses the places from which the gate compares working traffic. */
 
-import { type Hook, NF_INET_POST_ROUTING } from "../../engine/core/hooks.ts";
-import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import type { Skb } from "../../engine/core/skb.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
-import { type IpNumber, ipNumber } from "../../engine/wire/ip-number.ts";
+import { ipNumber } from "../../engine/wire/ip-number.ts";
 import { runsIn } from "../../inspect/fix/remedy.ts";
 import { labAddresses } from "../../inspect/reach/defaults.ts";
-import type { Entry, Header } from "../../inspect/reach/entry.ts";
 import type { Task } from "../../inspect/reach/explore.ts";
-import type { Flight } from "../../inspect/reach/flight.ts";
 import type { Survey } from "../../inspect/reach/hosts/search.ts";
-import { receiveProbe } from "../../inspect/reach/probe-packet.ts";
 import type { ReachQuery } from "../../inspect/reach/types.ts";
-import { headerOf } from "../../inspect/reach/watch/watcher.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { listenersOf, onlyReserves, realListenersOf } from "../../lab/listeners.ts";
 import { actsAsHost } from "../../lab/network/named-hosts.ts";
@@ -34,7 +27,6 @@ import {
   prefixRange,
   rangesOf,
   routeRange,
-  SOURCE,
   setOf,
   single,
   subtract,
@@ -43,6 +35,7 @@ import {
 } from "../../lab/rules/ranges.ts";
 import { distinct } from "../../util/group-by.ts";
 import { stepsOf } from "../trial/goal.ts";
+import { AbsentHost } from "./absent-host.ts";
 import { type Exposure, queryFrom } from "./exposure.ts";
 import { ruleChange } from "./rule-change.ts";
 import { STRANGER } from "./stand-ins.ts";
@@ -56,33 +49,6 @@ export interface TrafficSender {
   readonly from: string | null;
   readonly query: ReachQuery;
   readonly survey?: Survey;
-}
-
-/** A host that the lab lacks. Its packets arrive at `dev`. */
-class AbsentHost implements Entry {
-  readonly ns: NetNs;
-  readonly dev: NetDevice;
-  private address: IpNumber = 0;
-
-  constructor(dev: NetDevice) {
-    this.ns = dev.ns;
-    this.dev = dev;
-  }
-
-  transmit(skb: Skb, _: number, header: Header): void {
-    this.address = header[SOURCE];
-    receiveProbe(skb, this.dev, { port: this.dev, vlans: [] });
-  }
-
-  endsAt(ns: NetNs, hook: Hook, skb: Skb, flight: Flight): boolean {
-    if (ns !== this.ns || hook !== NF_INET_POST_ROUTING || skb.dst?.dev !== this.dev) return false;
-    flight.sent = headerOf(skb);
-    return flight.sent[DESTINATION] === this.address;
-  }
-
-  hasReturned({ sent }: Flight, _: NetDevice | null, expected: Header): boolean {
-    return sent.join() === expected.join();
-  }
 }
 
 /** Returns an absent host for each source prefix and input interface that a changed or deleted rule names. */
