@@ -1,14 +1,21 @@
 /** What the rules of the gate read about one candidate. Each search runs when the first rule needs it. */
 
-import type { Fault } from "../../inspect/failure/failure.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Move, type Note, stepsOf } from "../trial/goal.ts";
 import type { Trial } from "../trial/trial.ts";
 import { settledTrial } from "./baseline.ts";
-import { type Exposure, exposureOf } from "./exposure.ts";
+import { exposureOf } from "./exposure.ts";
 import type { Candidate, Gate } from "./gate.ts";
 import { restartCluster } from "./restarts.ts";
-import { type WorkingTraffic, workingTraffic } from "./working-traffic.ts";
+import { workingTraffic } from "./working-traffic.ts";
+
+const NO_FAULTS = { remaining: [], added: [] };
+
+/** Returns a function that measures at its first call, and keeps the result. */
+function once<T>(measure: () => T): () => T {
+  let kept: [T] | undefined;
+  return () => (kept ??= [measure()])[0];
+}
 
 export class Measurement implements Candidate {
   readonly gate: Gate;
@@ -21,7 +28,13 @@ export class Measurement implements Candidate {
   readonly client: string | null;
   /** What the rules have to say about a repair that they let pass. */
   readonly notes = new Set<Note>();
-  private readonly results = new Map<string, unknown>();
+  readonly exposure = once(() => exposureOf(this.before, this.after, this.moves, this.client));
+  /** The same, with the gate's reference in place of `before`. */
+  readonly sinceReference = once(() => exposureOf(this.gate.reference, this.after, this.moves, this.client));
+  readonly traffic = once(() => workingTraffic(this.exposure(), this.gate));
+  readonly cluster = once(() => this.gate.goal.clusterFaults?.(this.trial, this.moves) ?? NO_FAULTS);
+  /** Restarts the cluster of the trial. Null unless the repair is a plan. */
+  readonly restart = once(() => restartCluster(this.trial, this.moves, this.cluster().remaining));
 
   constructor(gate: Gate, trial: Trial, { before, after, moves, trails }: Candidate) {
     this.gate = gate;
@@ -31,34 +44,6 @@ export class Measurement implements Candidate {
     this.moves = moves;
     this.trails = trails;
     this.client = gate.goal.client;
-  }
-
-  private once<T>(key: string, measure: () => T): T {
-    return this.results.getOrInsertComputed(key, measure) as T;
-  }
-
-  get exposure(): Exposure {
-    return this.once("exposure", () => exposureOf(this.before, this.after, this.moves, this.client));
-  }
-
-  get traffic(): WorkingTraffic {
-    return this.once("traffic", () => workingTraffic(this.exposure, this.gate));
-  }
-
-  get cluster(): { remaining: Fault[]; added: Fault[] } {
-    const none = { remaining: [], added: [] };
-    return this.once("cluster", () => this.gate.goal.clusterFaults?.(this.trial, this.moves) ?? none);
-  }
-
-  /** Restarts the cluster of the trial. Null unless the repair is a plan. */
-  get restart(): ReturnType<typeof restartCluster> {
-    return this.once("restart", () => restartCluster(this.trial, this.moves, this.cluster.remaining));
-  }
-
-  /** Returns a loss only if the gate's reference has one of that kind too. */
-  lasting(find: (exposure: Exposure) => string | undefined): string | undefined {
-    const measure = (): Exposure => exposureOf(this.gate.reference, this.after, this.moves, this.client);
-    return find(this.exposure) && find(this.once("reference", measure));
   }
 
   /** Another fault can stop all sources, and so hide a ban until its own move has run. A cluster's fresh run costs too much. */

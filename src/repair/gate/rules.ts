@@ -40,10 +40,14 @@ const ofRequest =
   (m) =>
     m.client === null ? undefined : find(m);
 
+/** A loss counts only if the gate's reference has one of that kind too. */
 const lasting =
   (find: (exposure: Exposure) => string | undefined): Finder =>
   (m) =>
-    m.lasting(find);
+    find(m.exposure()) && find(m.sinceReference());
+
+const ofRoutes = (find: typeof tunnelLeak): Finder =>
+  lasting(({ before, after, rerouted, moves }) => find(before, after, rerouted, failedTrails(moves)));
 
 const UNEXAMINED_BANS = note(
   "limit",
@@ -77,27 +81,26 @@ const banOfRule: Finder = (m) =>
 
 const banOfPlan: Finder = ({ before, after, moves, client, exposure, notes }) =>
   client === null || hasDesign(moves)
-    ? banLiftedByPlan(before, after, exposure.absent.gains, () => notes.add(UNEXAMINED_BANS))
+    ? banLiftedByPlan(before, after, exposure().absent.gains, () => notes.add(UNEXAMINED_BANS))
     : undefined;
 
+function newFault({ cluster }: Measurement): string | undefined {
+  const [fault] = cluster().added;
+  return fault && `\`meshwire check\` then reports: ${fault.message}`;
+}
+
 function undoneByRestart({ restart, notes }: Measurement): string | undefined {
-  for (const one of restart?.notes ?? []) notes.add(one);
-  return restart?.harm;
+  for (const one of restart()?.notes ?? []) notes.add(one);
+  return restart()?.harm;
 }
 
 /** A boot script can put a rule at another place than the plan did. */
-function openedByReboot({
-  before,
-  after,
-  moves,
-  client,
-  exposure,
-  restart,
-}: Measurement): string | undefined {
-  if (restart === null || !stepsOf(moves).some((one) => isKind(one, ...RULE_KINDS))) return undefined;
+function openedByReboot(measurement: Measurement): string | undefined {
+  const { before, after, moves, client, exposure, restart } = measurement;
+  if (restart() === null || !stepsOf(moves).some((one) => isKind(one, ...RULE_KINDS))) return undefined;
   const harm = comparing(before, after, () => {
     const later = exposureOf(before, after, moves, client);
-    return newlyAdmitted(exposure, later) ?? strangerRefusal(before, after, moves, later.absent)?.harm;
+    return newlyAdmitted(exposure(), later) ?? strangerRefusal(before, after, moves, later.absent)?.harm;
   });
   return harm && `after a restart, ${harm}`;
 }
@@ -115,22 +118,18 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ["ban-before-dnat", "change", ofRequest(untranslatedBan)],
   ["lost-data", "change", (m) => lossOf(m.gate.failing.deployment, m.trial, m.moves)],
   ["arp-race", "change", ofRequest((m) => startedRace(m, m.gate.failing.earlier))],
-  ["other-service", "opening", (m) => m.exposure.exposed ?? openedInstead(m.exposure)],
-  ["working-traffic", "loss", (m) => m.traffic.harm],
+  ["other-service", "opening", (m) => m.exposure().exposed ?? openedInstead(m.exposure())],
+  ["working-traffic", "loss", (m) => m.traffic().harm],
   ["other-server", "loss", lasting((e) => lostServer(e.moves, e.asked))],
   ["disputed-opening", "loss", lasting((e) => disputedOpening(e.moves, e.forOthers))],
   ["lockout", "loss", lasting((e) => e.access.harm)],
-  ["tunnel-leak", "loss", lasting((e) => tunnelLeak(e.before, e.after, e.rerouted, failedTrails(e.moves)))],
-  [
-    "diverted-network",
-    "loss",
-    lasting((e) => divertedNetwork(e.before, e.after, e.rerouted, failedTrails(e.moves))),
-  ],
+  ["tunnel-leak", "loss", ofRoutes(tunnelLeak)],
+  ["diverted-network", "loss", ofRoutes(divertedNetwork)],
   ["stopped-ping", "loss", lasting((e) => stoppedPing(e, false))],
   ["blocked-port", "loss", lasting(blockedPort)],
   ["absent-client", "loss", lasting(absentLoss)],
   ["udp-reply", "loss", lasting((e) => lostUdpReply(e.before, e.after, e.clients))],
-  ["open-to-strangers", "ban", (m) => strangerRefusal(m.before, m.after, m.moves, m.exposure.absent)],
+  ["open-to-strangers", "ban", (m) => strangerRefusal(m.before, m.after, m.moves, m.exposure().absent)],
   ["disabled-ban", "ban", disabledBan],
   [
     "routing-ban",
@@ -139,11 +138,7 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ],
   ["lifted-ban", "ban", banOfRule],
   ["ban-of-plan", "ban", banOfPlan],
-  [
-    "new-fault",
-    "cluster",
-    ({ cluster: { added } }) => added[0] && `\`meshwire check\` then reports: ${added[0].message}`,
-  ],
+  ["new-fault", "cluster", newFault],
   ["restart", "cluster", undoneByRestart],
   ["opened-at-boot", "cluster", openedByReboot],
 ];

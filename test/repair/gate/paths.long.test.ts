@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
+import { exposureOf } from "../../../src/repair/gate/exposure.ts";
 import { stoppedPing } from "../../../src/repair/gate/pings.ts";
-import { routerTraffic } from "../../../src/repair/gate/routers.ts";
 import { changed, ip, ROUTED, startLab, stepsFrom } from "../../support/labs.ts";
 import { faultNamed, moveOf } from "../moves.ts";
 import { connectionHarm, overreach } from "./harms.ts";
@@ -35,10 +35,10 @@ test.each([
 ])("`%s` stops the pings to %s", (line, address) => {
   const trails = [{ connection: { address: ip("10.1.0.2") } } as never];
   const moves = [moveOf([], { fault: { ...faultNamed("a"), code: "nat-no-mapping", trails } })];
-  const routers = routerTraffic(before, moves, null);
-  expect(
-    changed(after, line, () => stoppedPing({ before, after, moves, clients: ["app"], routers }, false)),
-  ).toBe(address && `it stops the pings from app to ${address}`);
+  const exposure = () => ({ ...exposureOf(before, after, moves, null), clients: ["app"] });
+  expect(changed(after, line, () => stoppedPing(exposure(), false))).toBe(
+    address && `it stops the pings from app to ${address}`,
+  );
 });
 
 test.each([

@@ -42,7 +42,7 @@ test.each<[string, Fault | undefined, string]>([
   ["app$ iptables -A INPUT -p tcp --dport 47111 -s 10.2.0.1 -j DROP", undefined, "^nothing"],
 ])("`%s` (%#)", (line, fault = faultNamed("a"), expected) => {
   const moves = [moveOf(stepsFrom("iptables", line), { fault })];
-  const { harm, note } = changed(after, line, () => measurementOf({ before, after, moves }, "app").traffic);
+  const { harm, note } = changed(after, line, () => measurementOf({ before, after, moves }, "app").traffic());
   expect(harm ? `harm: ${harm}` : (note?.text ?? "nothing")).toMatch(new RegExp(expected));
 });
 
