@@ -20,9 +20,18 @@ import type { Measurement } from "./measurement.ts";
 import { isWidened } from "./second-client.ts";
 import { firstRequestOf, sourcesOf } from "./written-bans.ts";
 
+/** A hop of a request, with the number of its protocol. */
+export type Passage = Hop & { readonly protocol: number };
+
+/** Returns nothing unless the request has ports, and carries no other traffic. */
+export function passagesOf({ connection: { protocol }, request, isCarrier }: Trail): Passage[] {
+  if (isCarrier || (protocol !== "tcp" && protocol !== "udp")) return [];
+  return request.hops.map((hop) => ({ ...hop, protocol: protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP }));
+}
+
 /** Returns the filter rules that miss a forwarded request only because this hop has translated it. */
-export function missedAt(lab: Lab, hop: Hop, protocol: number): RuleView[] {
-  const { interfaces, before, after } = hop;
+export function missedAt(lab: Lab, hop: Passage): RuleView[] {
+  const { protocol, interfaces, before, after } = hop;
   const ns = namespaceOf(lab, hop.machine, hop.netns);
   if (ns === undefined || !changesDestination(hop)) return [];
   const matches = (rule: RuleView, dst: Hop["after"]["daddr"], dport: number | undefined): boolean =>
@@ -37,12 +46,9 @@ export function missedAt(lab: Lab, hop: Hop, protocol: number): RuleView[] {
 }
 
 function missedBy({ before, after }: Candidate, trail: Trail): RuleView | undefined {
-  const { protocol } = trail.connection;
-  if (protocol !== "tcp" && protocol !== "udp") return undefined;
-  const number = protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP;
-  const bans = trail.request.hops
+  const bans = passagesOf(trail)
     .slice(1, -1)
-    .flatMap((hop) => missedAt(after, hop, number))
+    .flatMap((hop) => missedAt(after, hop))
     .filter(screensClients);
   const asked = firstRequestOf(trail);
   if (bans.length === 0 || namespaceAt(before, asked.from) === undefined) return undefined;
@@ -58,7 +64,7 @@ function missedBy({ before, after }: Candidate, trail: Trail): RuleView | undefi
 /** Notes such a ban if the fix leads one of its sources, other than the client, to the server. That is a harm if the fix has a narrower form. */
 export function untranslatedBan(measurement: Measurement): string | undefined {
   const { moves, trails, notes } = measurement;
-  const [ban] = trails().flatMap((trail) => (trail.isCarrier ? [] : (missedBy(measurement, trail) ?? [])));
+  const [ban] = trails().flatMap((trail) => missedBy(measurement, trail) ?? []);
   if (ban === undefined) return undefined;
   const text = `The fix also admits the sources that rule ${positionText(ban)} on ${placeOf(ban.ns)} bans: that rule names the address or port before DNAT.`;
   notes.add(note("remark", text));
