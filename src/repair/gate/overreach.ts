@@ -20,7 +20,7 @@ import {
   ownValue,
   setOnlyOn,
 } from "../../inspect/fix/interface-guards.ts";
-import { RULE_KINDS, runsIn, type Step } from "../../inspect/fix/remedy.ts";
+import { isKind, RULE_KINDS, runsIn, type Step, type StepKind } from "../../inspect/fix/remedy.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
@@ -29,7 +29,6 @@ import {
   isTunnelDevice,
   matchingRoute,
   namespaceOf,
-  namespacesOf,
   placeOf,
   routesOf,
   routeTo,
@@ -40,14 +39,8 @@ import { isDrop, mayBeBan } from "../../search/listers/rules.ts";
 import { failedTrails, type Move, stepsOf, withSteps } from "../trial/goal.ts";
 import { isDumped } from "../trial/trial.ts";
 import type { Candidate } from "./gate.ts";
-import { ruleOf } from "./rule-change.ts";
+import { type Changed, changedIn, ruleOf } from "./rule-change.ts";
 import { widerOpening } from "./scope.ts";
-
-/** One namespace without and with the fix. */
-interface Changed {
-  readonly old: NetNs;
-  readonly now: NetNs;
-}
 
 /** One parameter of a namespace that the fix has weakened on interfaces which the request does not need. */
 interface Weakening extends Changed {
@@ -56,19 +49,13 @@ interface Weakening extends Changed {
   readonly others: readonly string[];
 }
 
-/** Returns the namespaces in which steps of a kind change the user's own settings. */
-function changedBy(candidate: Candidate, kind: Step["kind"]): Changed[] {
-  const steps = stepsOf(candidate.moves).filter((one) => one.kind === kind && one.owner === "user");
-  return namespacesOf(candidate.after)
-    .filter((ns) => steps.some((one) => runsIn(one, ns)))
-    .flatMap((now) => {
-      const old = namespaceOf(candidate.before, now.kernel.name, now.name);
-      return old === undefined ? [] : { old, now };
-    });
+/** Returns the namespaces in which steps of some kinds change the user's own settings. */
+function changedBy({ before, after, moves }: Candidate, ...kinds: StepKind[]): Changed[] {
+  const steps = stepsOf(moves).filter((one) => isKind(one, ...kinds) && one.owner === "user");
+  return changedIn(before, after, steps);
 }
 
-const changedRules = (candidate: Candidate): Changed[] =>
-  RULE_KINDS.flatMap((kind) => changedBy(candidate, kind));
+const changedRules = (candidate: Candidate): Changed[] => changedBy(candidate, ...RULE_KINDS);
 
 function routeKey(route: FibAlias): string {
   const hops = hopsOf(route).map(({ gateway, dev }) => [gateway, dev.name]);

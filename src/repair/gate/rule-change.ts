@@ -2,9 +2,10 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { type FaultObject, isSameObject, ruleObject } from "../../inspect/failure/object.ts";
+import { runsIn, type Step } from "../../inspect/fix/remedy.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespaceAt, namespaceOf } from "../../lab/network/underlay.ts";
+import { namespaceAt, namespaceOf, namespacesOf } from "../../lab/network/underlay.ts";
 import { everyRule, type RuleView } from "../../lab/rules/view.ts";
 
 export interface RuleChange {
@@ -16,6 +17,21 @@ export interface RuleChange {
   /** The rules without the move, and with it. */
   readonly rules: readonly (readonly RuleView[])[];
 }
+
+/** One namespace without and with the fix. */
+export interface Changed {
+  readonly old: NetNs;
+  readonly now: NetNs;
+}
+
+/** Returns the namespaces in which some steps run, as far as both labs have them. */
+export const changedIn = (before: Lab, after: Lab, steps: readonly Step[]): Changed[] =>
+  namespacesOf(before)
+    .filter((ns) => steps.some((one) => runsIn(one, ns)))
+    .flatMap((old) => {
+      const now = namespaceOf(after, old.kernel.name, old.name);
+      return now === undefined ? [] : { old, now };
+    });
 
 export function ruleOf(lab: Lab, object: FaultObject): RuleView | undefined {
   const ns = namespaceOf(lab, object.machine, object.netns);

@@ -1,9 +1,7 @@
 /** Chooses the places from which the gate compares working traffic. */
 
-import type { NetNs } from "../../engine/core/net-ns.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { ipNumber } from "../../engine/wire/ip-number.ts";
-import { runsIn } from "../../inspect/fix/remedy.ts";
 import { labAddresses } from "../../inspect/reach/defaults.ts";
 import type { Task } from "../../inspect/reach/explore.ts";
 import type { Survey } from "../../inspect/reach/hosts/search.ts";
@@ -11,14 +9,7 @@ import type { ReachQuery } from "../../inspect/reach/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { listenersOf, onlyReserves, realListenersOf } from "../../lab/listeners.ts";
 import { actsAsHost } from "../../lab/network/named-hosts.ts";
-import {
-  addressesIn,
-  namespaceAt,
-  namespacesOf,
-  placeOf,
-  routesOf,
-  underlayOf,
-} from "../../lab/network/underlay.ts";
+import { addressesIn, placeOf, routesOf, underlayOf } from "../../lab/network/underlay.ts";
 import { conditionsOn, mayMatch, tests } from "../../lab/rules/conditions.ts";
 import {
   addressTexts,
@@ -37,7 +28,7 @@ import { distinct } from "../../util/group-by.ts";
 import { stepsOf } from "../trial/goal.ts";
 import { AbsentHost } from "./absent-host.ts";
 import { type Exposure, queryFrom } from "./exposure.ts";
-import { ruleChange } from "./rule-change.ts";
+import { type Changed, changedIn, ruleChange } from "./rule-change.ts";
 import { STRANGER } from "./stand-ins.ts";
 
 /** Each search of a cluster is costly, and its checks cover the other pairs of nodes. */
@@ -52,7 +43,7 @@ export interface TrafficSender {
 }
 
 /** Returns an absent host for each source prefix and input interface that a changed or deleted rule names. */
-function absentHosts(before: Lab, old: NetNs, now: NetNs): TrafficSender[] {
+function absentHosts(before: Lab, { old, now }: Changed): TrafficSender[] {
   const { gone } = ruleChange(old, now);
   const prefixes = gone
     .flatMap((rule) => conditionsOn(rule, "src"))
@@ -112,15 +103,10 @@ function nodeSenders({ before, after, moves, clients }: Exposure): TrafficSender
 
 export function trafficSenders(exposure: Exposure): TrafficSender[] {
   const { before, after, moves, clients } = exposure;
-  const changed = namespacesOf(before).filter(
-    (ns) => actsAsHost(before, ns) && stepsOf(moves).some((one) => runsIn(one, ns)),
-  );
+  const changed = changedIn(before, after, stepsOf(moves)).filter(({ old }) => actsAsHost(before, old));
   return [
     ...clients.map((from) => ({ from, query: queryFrom(from, [before, after]) })),
     ...nodeSenders(exposure),
-    ...changed.flatMap((old) => {
-      const now = namespaceAt(after, placeOf(old));
-      return now === undefined ? [] : absentHosts(before, old, now);
-    }),
+    ...changed.flatMap((one) => absentHosts(before, one)),
   ];
 }
