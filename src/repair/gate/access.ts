@@ -5,7 +5,7 @@ import { addressesOf } from "../../engine/ctl/address.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { formatIp, type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
-import { ipNumber, ipOfNumber, plus, prefixSpan } from "../../engine/wire/ip-number.ts";
+import { ipOfNumber } from "../../engine/wire/ip-number.ts";
 import { isRealServersVip } from "../../inspect/causes/address-owner.ts";
 import { routesThrough } from "../../lab/import/entrances.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -18,10 +18,11 @@ import {
   hopText,
   interfacesWith,
   isInvented,
-  matchingRoute,
+  routesOf,
   subnetText,
   underlayOf,
 } from "../../lab/network/underlay.ts";
+import { routeRange, setOf, single, sizeOf, subtract, union } from "../../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { listText } from "../../util/list-text.ts";
 import { type Effects, note } from "../trial/goal.ts";
@@ -32,8 +33,6 @@ import { STRANGER } from "./stand-ins.ts";
 
 /** The most addresses that each machine of the lab calls. Those of the changed machines come first. */
 const MAX_ADDRESSES = 16;
-/** A client is among so many addresses at either end of its prefix. */
-const CANDIDATES = 8;
 const INTERNET = { 4: parseIp4(STRANGER)!, 6: REMOTE6 };
 
 interface Access extends Login {
@@ -55,18 +54,13 @@ function hostAddresses(lab: Lab): Attachment[] {
 /** Returns an address that no host has, and for which a route is the best of its table. */
 function clientBehind(route: FibAlias, hosts: readonly Attachment[]): IpAddr | undefined {
   const { dst, prefixLen, family, table, dev, gateway } = route;
-  const [first, last] = prefixSpan(ipNumber(dst, family), prefixLen);
-  const inner = Array.from({ length: CANDIDATES }, (_, i) => [plus(last, -1 - i), plus(first, 1 + i)])
-    .flat()
-    .filter((one) => first < one && one < last);
-  const candidates =
-    prefixLen === 0 ? [INTERNET[family]] : (inner.length > 0 ? inner : [last]).map(ipOfNumber);
-  return candidates.find(
-    (one) =>
-      one !== gateway &&
-      !hosts.some(({ addr }) => addr === one) &&
-      matchingRoute(dev!.ns, one, table)?.prefixLen === prefixLen,
-  );
+  const prefix = routeRange(route);
+  const usable = sizeOf(prefix) > 2 ? subtract(prefix, setOf(prefix)) : prefix;
+  const inner = routesOf(dev!.ns).filter((one) => contains({ addr: dst, prefixLen }, one.dst));
+  const narrower = inner.filter((one) => one.table === table && one.prefixLen > prefixLen);
+  const taken = union([setOf([gateway, ...hosts.map(({ addr }) => addr)]), ...narrower.map(routeRange)]);
+  const last = subtract(prefixLen === 0 ? single(INTERNET[family]) : usable, taken).at(-1);
+  return last === undefined ? undefined : ipOfNumber(last);
 }
 
 /** Returns a login to an interface from each prefix that is routed through it. */
