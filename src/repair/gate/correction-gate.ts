@@ -4,6 +4,7 @@ import type { ReachChange, ReachOutcome, ReachRanges } from "../../inspect/reach
 import { reachesSocket } from "../../inspect/reach/wording.ts";
 import type { Move } from "../trial/goal.ts";
 import { hostOf } from "./absent-access.ts";
+import type { Exposure } from "./exposure.ts";
 import { isFiltered } from "./ssh-probes.ts";
 
 export const rangeText = ({ sources, destinations, ports, protocol }: ReachRanges): string =>
@@ -52,16 +53,16 @@ export function blockedPath(
 }
 
 /** Describes, as a clause, a request that a correction takes away from the server which got it, even if that could not reply. */
-export function lostServer(moves: readonly Move[], asked: readonly ReachChange[]): string | undefined {
+export function lostServer({ moves, asked }: Pick<Exposure, "moves" | "asked">): string | undefined {
   const diverted = moves.some(({ fault }) => fault.correction) ? asked.find(losesServer) : undefined;
   return diverted && `it takes ${rangeText(diverted)} away from ${serversOf(diverted.before)[0]}`;
 }
 
 /** Describes, as a clause, a connection that a guess with rivals opens for other clients. */
-export function disputedOpening(
-  moves: readonly Move[],
-  forOthers: readonly ReachChange[],
-): string | undefined {
+export function disputedOpening({
+  moves,
+  forOthers,
+}: Pick<Exposure, "moves" | "forOthers">): string | undefined {
   const isDisputed = moves.some((move) => isGuess(move) && move.fault.rivals !== undefined);
   const admitted = isDisputed ? forOthers.find(wasBlocked) : undefined;
   return admitted && `it also admits ${rangeText(admitted)}, although another line could be the mistake`;

@@ -34,7 +34,7 @@ export function blockedPort({ before, after, moves, diffs, routers }: Exposure):
 
 /** Describes, as a clause, what a host outside the lab loses. Where its stand-in has the same connection, that one is judged. */
 export function absentLoss(exposure: Exposure): string | undefined {
-  const { before, after, moves, diffs, absent } = exposure;
+  const { before, moves, diffs, absent } = exposure;
   const isShared = (loss: AbsentChange): boolean =>
     diffs
       .flatMap(({ from, changes }) => (from === loss.from ? changes : []))
@@ -48,7 +48,7 @@ export function absentLoss(exposure: Exposure): string | undefined {
   const lost = absent.losses.find((one) => !isShared(one) && !isForPeers(before, one) && isCut(one));
   if (lost !== undefined) return `it closes ${rangeText(lost)}, which may be a client`;
   const ping = failedTrails(moves).find(({ connection }) => connection.protocol.startsWith("icmp"));
-  return ping && lostAbsentPing(before, after, absent.standIns, ping.connection.address);
+  return ping && lostAbsentPing(exposure, ping.connection.address);
 }
 
 export function routerNotes(exposure: Exposure): Note[] {

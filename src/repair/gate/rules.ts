@@ -3,7 +3,7 @@
 import { divertedNetwork, tunnelLeak } from "../../check/invariants/tunnel-leaks.ts";
 import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
 import { firstResult } from "../../util/first-result.ts";
-import { failedTrails, hasDesign, type Move, note, type Refusal, stepsOf } from "../trial/goal.ts";
+import { failedTrails, type Move, type Refusal, stepsOf } from "../trial/goal.ts";
 import { balancerHarm } from "./balancers.ts";
 import { banLiftedByPlan, liftedBan } from "./bans.ts";
 import { disputedOpening, isGuess, lostServer } from "./correction-gate.ts";
@@ -49,11 +49,6 @@ const lasting =
 const ofRoutes = (find: typeof tunnelLeak): Finder =>
   lasting(({ before, after, rerouted, moves }) => find(before, after, rerouted, failedTrails(moves)));
 
-const UNEXAMINED_BANS = note(
-  "limit",
-  "Some bans that the fix could lift were not examined. After the fix, repeat the request from a banned client.",
-);
-
 /** A ban that also holds a node needs an exception for that node, and no other place. */
 const disabledBan: Finder = ({ before, after, moves, client }) =>
   client === null &&
@@ -69,20 +64,10 @@ const movesForClients = ({ before, moves, client }: Measurement): Move[] =>
       !before.orchestrators.nodes().some(({ name }) => name === fault.trails?.at(0)?.connection.at.machine),
   );
 
-const banOfRule: Finder = (m) =>
-  firstResult(movesForClients(m), (move) =>
-    liftedBan(
-      () => m.labWithout(move),
-      m.after,
-      move,
-      () => m.notes.add(UNEXAMINED_BANS),
-    ),
-  );
-
-const banOfPlan: Finder = ({ before, after, moves, client, exposure, notes }) =>
-  client === null || hasDesign(moves)
-    ? banLiftedByPlan(before, after, exposure().absent.gains, () => notes.add(UNEXAMINED_BANS))
-    : undefined;
+const ofMoves =
+  (find: (measurement: Measurement, move: Move) => ReturnType<Finder>): Finder =>
+  (m) =>
+    firstResult(movesForClients(m), (move) => find(m, move));
 
 function newFault({ cluster }: Measurement): string | undefined {
   const [fault] = cluster().added;
@@ -100,7 +85,7 @@ function openedByReboot(measurement: Measurement): string | undefined {
   if (restart() === null || !stepsOf(moves).some((one) => isKind(one, ...RULE_KINDS))) return undefined;
   const harm = comparing(before, after, () => {
     const later = exposureOf(before, after, moves, client);
-    return newlyAdmitted(exposure(), later) ?? strangerRefusal(before, after, moves, later.absent)?.harm;
+    return newlyAdmitted(exposure(), later) ?? strangerRefusal(later)?.harm;
   });
   return harm && `after a restart, ${harm}`;
 }
@@ -120,8 +105,8 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ["arp-race", "change", ofRequest((m) => startedRace(m, m.gate.failing.earlier))],
   ["other-service", "opening", (m) => m.exposure().exposed ?? openedInstead(m.exposure())],
   ["working-traffic", "loss", (m) => m.traffic().harm],
-  ["other-server", "loss", lasting((e) => lostServer(e.moves, e.asked))],
-  ["disputed-opening", "loss", lasting((e) => disputedOpening(e.moves, e.forOthers))],
+  ["other-server", "loss", lasting(lostServer)],
+  ["disputed-opening", "loss", lasting(disputedOpening)],
   ["lockout", "loss", lasting((e) => e.access.harm)],
   ["tunnel-leak", "loss", ofRoutes(tunnelLeak)],
   ["diverted-network", "loss", ofRoutes(divertedNetwork)],
@@ -129,15 +114,11 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ["blocked-port", "loss", lasting(blockedPort)],
   ["absent-client", "loss", lasting(absentLoss)],
   ["udp-reply", "loss", lasting((e) => lostUdpReply(e.before, e.after, e.clients))],
-  ["open-to-strangers", "ban", (m) => strangerRefusal(m.before, m.after, m.moves, m.exposure().absent)],
+  ["open-to-strangers", "ban", (m) => strangerRefusal(m.exposure())],
   ["disabled-ban", "ban", disabledBan],
-  [
-    "routing-ban",
-    "ban",
-    (m) => firstResult(movesForClients(m), (one) => liftedRoutingBan(m.before, m.after, one)),
-  ],
-  ["lifted-ban", "ban", banOfRule],
-  ["ban-of-plan", "ban", banOfPlan],
+  ["routing-ban", "ban", ofMoves(liftedRoutingBan)],
+  ["lifted-ban", "ban", ofMoves(liftedBan)],
+  ["ban-of-plan", "ban", banLiftedByPlan],
   ["new-fault", "cluster", newFault],
   ["restart", "cluster", undoneByRestart],
   ["opened-at-boot", "cluster", openedByReboot],

@@ -12,8 +12,9 @@ import { reachesSocket } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isTunnelDevice, namespaceAt, ownerOf, underlayOf } from "../../lab/network/underlay.ts";
 import { has, isSingle, setOf, subtract } from "../../lab/rules/ranges.ts";
-import { type Move, type Refusal, refusal } from "../trial/goal.ts";
-import { type AbsentAccess, destinationsOf, machineOf, searchFrom, sourcesOf } from "./absent-access.ts";
+import { type Refusal, refusal } from "../trial/goal.ts";
+import { destinationsOf, machineOf, searchFrom, sourcesOf } from "./absent-access.ts";
+import type { Exposure } from "./exposure.ts";
 import { STRANGER, type StandIn } from "./stand-ins.ts";
 
 /** Returns the ports that the nodes open for each other, as in `4789/udp`. WireGuard's is meant for the public. */
@@ -76,18 +77,13 @@ const isInTunnel = (lab: Lab, row: ReachRanges): boolean => {
 };
 
 /** Finds such a port among the `gains`, or one that a cluster has left behind when it moved into a tunnel. */
-export function strangerRefusal(
-  before: Lab,
-  after: Lab,
-  moves: readonly Move[],
-  { gains, standIns }: AbsentAccess,
-): Refusal | undefined {
+export function strangerRefusal({ before, after, moves, absent }: Exposure): Refusal | undefined {
   // A correction keeps the scope that the author of a tunnel has chosen.
   const tunnels = moves.every(({ fault }) => fault.correction)
     ? []
     : [...after.machines.keys()].flatMap((name) => vxlanPortsOn(after, name));
   const ports = [...clusterPorts(after), ...tunnels];
-  const [opened] = gains.flatMap((one) =>
+  const [opened] = absent.gains.flatMap((one) =>
     isPublic(one) && !one.before.some(reachesSocket) && !isInTunnel(after, one)
       ? openPorts(after, ports, one, one.after)
       : [],
@@ -95,7 +91,7 @@ export function strangerRefusal(
   if (opened !== undefined) return { harm: `it opens ${opened} to everybody`, excess: "sources" };
   if (!runsInTunnel(after) || runsInTunnel(before)) return undefined;
   const [{ dataPort }] = after.orchestrators.nodes();
-  const [left] = standIns
+  const [left] = absent.standIns
     .filter(isPublic)
     .flatMap((one) => searchFrom([after], one, (query) => reach(after, { ...query, ports: `${dataPort}` })))
     .flatMap(({ from, rows }) =>

@@ -7,6 +7,7 @@ import { liftedRoutingBan } from "../../../src/repair/gate/routing-bans.ts";
 import { clientAddresses } from "../../../src/repair/gate/written-bans.ts";
 import { ip, startLab, stepsFrom } from "../../support/labs.ts";
 import { moveOf } from "../moves.ts";
+import { measurementOf } from "./harms.ts";
 
 const sites = (net: string) => `
 segments: { a: { subnet: ${net}.0/24, latency: 0us }, b: { subnet: 10.2.0.0/24, latency: 0us } }
@@ -34,8 +35,8 @@ function harmOf(machine: string, block: string, change: string, net = "10.1.0", 
   const correction = { reason: "", present: "", working: "" };
   const fault = change.startsWith("=") ? { ...faults[0], correction, doubt: undefined } : faults[0];
   const move = moveOf(steps, { fault }, change.startsWith("+") ? { effect: "admits" } : {});
-  const harm =
-    liftedRoutingBan(before.lab, after.lab, move) ?? liftedBan(() => before.lab, after.lab, move)?.harm;
+  const measurement = measurementOf({ before: before.lab, after: after.lab, moves: [move] }, null);
+  const harm = liftedRoutingBan(measurement, move) ?? liftedBan(measurement, move)?.harm;
   return harm?.replace("it lifts what may be a ban of ", "").replace(net, "@");
 }
 

@@ -57,7 +57,7 @@ test.each<[string, Move, ReachOutcome[], ReachOutcome[], string?]>([
   ["a pod elsewhere", SURE, [end("open", "a/pod-12")], [end("open", "b/pod-12")], TAKES],
   ["its first server", SURE, [DROP], [B]],
 ])("the request gets %s", (_, move, before, after, harm) => {
-  expect(lostServer([moveOf([]), move], [change(before, after)])).toBe(harm);
+  expect(lostServer({ moves: [moveOf([]), move], asked: [change(before, after)] })).toBe(harm);
 });
 
 test.each<[string, Move, ReachOutcome[], string?]>([
@@ -65,7 +65,7 @@ test.each<[string, Move, ReachOutcome[], string?]>([
   ["the only guess that admits others", GUESS, [DROP]],
   ["others that were not always blocked", RIVALLED, [DROP, LOST]],
 ])("the harm of %s", (_, move, before, harm) => {
-  expect(disputedOpening([moveOf([]), move], [change(before, [A])])).toBe(harm);
+  expect(disputedOpening({ moves: [moveOf([]), move], forOthers: [change(before, [A])] })).toBe(harm);
 });
 
 const BLOCKED = change([CLOSED], [DROP]);

@@ -247,7 +247,7 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
 
 describe("for strangers", () => {
   const strangerHarm = (old: typeof before, now: typeof before, moves: Move[]) =>
-    strangerRefusal(old, now, moves, exposureOf(old, now, moves, null).absent)?.harm;
+    strangerRefusal(exposureOf(old, now, moves, null))?.harm;
   const start = (key: string, ...lines: string[]) =>
     startLab(
       `

@@ -4,11 +4,11 @@ import { expect, test } from "vitest";
 import { liftedBan } from "../../../src/repair/gate/bans.ts";
 import { settledTrial } from "../../../src/repair/gate/baseline.ts";
 import { Gate } from "../../../src/repair/gate/gate.ts";
-import { stepsOf, textsOf } from "../../../src/repair/trial/goal.ts";
+import { type Move, stepsOf, textsOf } from "../../../src/repair/trial/goal.ts";
 import { addressed } from "../../support/headers.ts";
 import { changed, ip, load, ROUTED, startLab, stepsFrom } from "../../support/labs.ts";
 import { faultNamed, moveOf } from "../moves.ts";
-import { connectionHarm } from "./harms.ts";
+import { connectionHarm, measurementOf } from "./harms.ts";
 
 const [before, after] = [0, 1].map(
   () =>
@@ -32,11 +32,13 @@ function moveFor(lines: string[], src = "10.1.0.10", dst = "10.1.0.1") {
   return moveOf(stepsFrom("iptables", ...lines), { fault: { ...faultNamed("a"), trails: [trail] } });
 }
 
+const banHarm = (move: Move) => liftedBan(measurementOf({ before, after, moves: [move] }, "app"), move)?.harm;
+
 /** Replaces the INPUT rules of r1. */
 function harmOf(old: string[], now: string[], [tool, src, dst]: string[] = ["iptables"]) {
   const [was, is] = [old, now].map((rules) => rules.map((rule) => `r1$ ${tool} -A INPUT ${rule}`));
   const move = moveFor(is, src, dst);
-  return changed(before, was, () => changed(after, is, () => liftedBan(() => before, after, move)?.harm));
+  return changed(before, was, () => changed(after, is, () => banHarm(move)));
 }
 
 const [BAN, OTHER, ALL] = ["-s 10.1.0.10 -j DROP", "-s 10.1.0.11 -j DROP", "-j DROP"];
@@ -100,9 +102,7 @@ test.each([
   const ban = `db$ iptables -A INPUT -s ${banned} -j DROP`;
   const nat = "r1$ iptables -t nat -A POSTROUTING -j MASQUERADE";
   const move = moveFor([nat], "10.1.0.10", "10.2.0.10");
-  expect(
-    changed(before, ban, () => changed(after, [ban, nat], () => liftedBan(() => before, after, move)?.harm)),
-  ).toBe(harm);
+  expect(changed(before, ban, () => changed(after, [ban, nat], () => banHarm(move)))).toBe(harm);
 });
 
 /** Measures the moves of a repair of r1. Each string has the arguments of iptables. */
