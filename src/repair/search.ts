@@ -290,13 +290,13 @@ export class Search<Found extends Examination> {
   }
 
   private start(moves: readonly Move[]): Trial {
-    const trial = new Trial(this.gate.loaded);
+    const trial = new Trial(this.gate.failing.loaded);
     this.goal.prepare?.(trial, moves);
     return trial;
   }
 
   private candidateOf(trial: Trial, moves: readonly Move[], { trails }: Found): Candidate {
-    return { before: this.gate.lab, after: trial.lab, moves, trails };
+    return { before: this.gate.failing.lab, after: trial.lab, moves, trails };
   }
 
   private run(moves: readonly Move[], mayNarrow: boolean = true): Tried<Found> | null {

@@ -17,7 +17,7 @@ export function withUndumped<Found extends Examination>(
   search: Search<Found>,
   repair: Tried<Found>,
 ): Tried<Found> {
-  const { loaded } = search.gate;
+  const { loaded } = search.gate.failing;
   const { machines } = loaded.spec;
   if (!machines.some(({ imported }) => imported?.standIns) || search.goal.client === OUTSIDE) return repair;
   const wide = addOutside(loaded);

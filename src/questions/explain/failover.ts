@@ -17,7 +17,7 @@ function afterFailover(
   request: Request,
   { moves, found }: Tried<Attempt>,
 ): [string, Fault] | null {
-  const trial = settledTrial(search.gate.loaded);
+  const trial = settledTrial(search.gate.failing.loaded);
   if (trial.apply(stepsOf(moves)) !== null) return null;
   const hops = found.ownTrails().flatMap((one) => one.request.hops);
   const master = contendersIn(trial.lab).find(
@@ -35,7 +35,7 @@ function afterFailover(
 /** Adds the rules that the backups need to the search's fix, or else a note that says why a failover fails. */
 export function coverFailover(search: Search<Attempt>, request: Request): void {
   const { fix } = search;
-  if (fix === undefined || hasDesign(fix.moves) || contendersIn(search.gate.lab).length === 0) return;
+  if (fix === undefined || hasDesign(fix.moves) || contendersIn(search.gate.failing.lab).length === 0) return;
   const failed = afterFailover(search, request, fix);
   if (failed === null) return;
   const [master, fault] = failed;

@@ -50,7 +50,7 @@ export class Measurement implements Candidate {
   labWithout(move: Move): Lab {
     const others = this.moves.filter((one) => one !== move);
     if (others.length === 0 || this.before.orchestrators.nodes().length > 0) return this.before;
-    const trial = settledTrial(this.gate.loaded);
+    const trial = settledTrial(this.gate.failing.loaded);
     return trial.apply(stepsOf(others)) === null ? trial.lab : this.before;
   }
 }

@@ -329,7 +329,7 @@ test("a repair of a dumped host is also measured from the machines without a dum
   );
   const opened = (client: string | null) =>
     withUndumped(
-      { gate: { loaded }, goal: { client } } as never,
+      { gate: { failing: { loaded } }, goal: { client } } as never,
       { opens: [], completed: [moveOf(iptables("db", "filter", "-F"))] } as never,
     ).opens;
   expect(distinct(opened(null).map(({ destinations, ports }) => `${destinations}:${ports}`))).toEqual([
