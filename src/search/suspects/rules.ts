@@ -2,9 +2,10 @@
 
 import { NF_INET_PRE_ROUTING } from "../../engine/core/hooks.ts";
 import { formatIp, type IpAddr } from "../../engine/wire/ip-address.ts";
+import { dnatTargets } from "../../inspect/failure/nat-rules.ts";
 import { ruleObject } from "../../inspect/failure/object.ts";
 import { deletion, insertion } from "../../inspect/fix/rule-edits.ts";
-import { hostSideOf, isPrivate, ownerOf, subnetText } from "../../lab/network/underlay.ts";
+import { hostSideOf, interfacesWith, isPrivate, ownerOf, subnetText } from "../../lab/network/underlay.ts";
 import { type RuleAction, translates } from "../../lab/rules/action.ts";
 import { tests } from "../../lab/rules/conditions.ts";
 import { isSourceNat, positionText, type RuleView, rulesAt, specText } from "../../lab/rules/view.ts";
@@ -57,6 +58,11 @@ function ruleSuspect(visit: Visit, rule: RuleView): Suspect[] {
     return [{ ...found, isRoutine: !isInternalSourceNat(visit) }];
   }
   if (translates(action, "destination")) {
+    const isStale = interfacesWith(visit.lab, hop.after.daddr).length === 0;
+    if (isStale && dnatTargets(visit.ns, hop, visit.trail.connection.protocol).length > 1) {
+      const stale = `sends the request to ${hop.after.dst}, which no interface has, before another DNAT rule for the port sees it, by ${by}`;
+      return [suspect(ruleObject(rule), "firewall", true, stale, removal)];
+    }
     const predicate = `redirects the request for ${hop.before.dst} to ${hop.after.dst}, by ${by}`;
     // A rule for every interface and destination is meant for the host's own addresses.
     const isCatchAll = rule.hook === NF_INET_PRE_ROUTING && !tests(rule, "in", "dst");

@@ -150,6 +150,16 @@ test.each<[name: string, ranks: string, find: Finder, lines: string[], to?: stri
   ["DNAT of everything", "plain", ruleSuspects, [nat("PREROUTING -j DNAT --to 10.2.0.2")]],
   ["a redirect on one interface", "plain", ruleSuspects, [nat("PREROUTING -i eth0 -j REDIRECT")]],
   [
+    "a stale port forward",
+    "unusual",
+    ruleSuspects,
+    [
+      exit("r1"),
+      ...["10.9.0.9", "10.2.0.10"].map((to) => nat(`PREROUTING -p tcp --dport 80 -j DNAT --to ${to}`)),
+    ],
+    "10.1.0.1",
+  ],
+  [
     "exemptions and marks",
     "plain plain plain",
     ruleSuspects,
