@@ -41,6 +41,8 @@ const NO_SLOT = -1;
 /** The queue remembers the last event for 2 ** RECENT_BITS times. */
 const RECENT_BITS = 6;
 
+const hashOfTime = (atNs: number): number => Math.imul(atNs | 0, 0x9e3779b1) >>> (32 - RECENT_BITS);
+
 /**
  * A ring of events for one sink with non-decreasing times, such as frames on a link. Only the oldest is in
  * the event queue. They run at the same times and in the same order as if each were scheduled separately.
@@ -233,7 +235,7 @@ export class Sim {
   schedule(atNs: number, sink: EventSink, arg: unknown = null): void {
     assert(atNs >= this.now, "event in the past");
     const slot = this.fillSlot(this.sequence++, sink, arg);
-    const hash = Math.imul(atNs | 0, 0x9e3779b1) >>> (32 - RECENT_BITS);
+    const hash = hashOfTime(atNs);
     // An event of the current time may have left its slot already.
     if (this.recentTimes[hash] === atNs && atNs > this.now) this.next[this.recentSlots[hash]] = slot;
     else this.insert(atNs, slot);
@@ -322,7 +324,10 @@ export class Sim {
    * there is none. The caller must restore the queue afterwards.
    */
   stepWithoutTimers(): boolean {
-    while (this.nextNs() !== Number.POSITIVE_INFINITY && this.sinks[this.slots[0]] !== null) this.freeTop();
+    while (this.nextNs() !== Number.POSITIVE_INFINITY && this.sinks[this.slots[0]] !== null) {
+      this.recentTimes[hashOfTime(this.times[0])] = 0;
+      this.freeTop();
+    }
     // The queue can still hold timers that never expire.
     return this.nextNs() !== Number.POSITIVE_INFINITY && this.step();
   }

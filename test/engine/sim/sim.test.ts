@@ -60,6 +60,17 @@ describe("Sim", () => {
     expect([sim.now, ran, sim.nextNs()]).toEqual([10, 1, 11]);
   });
 
+  it("runs an event at the time of a timer that was discarded", () => {
+    const sim = new Sim();
+    const seen: unknown[] = [];
+    const sink = { onEvent: (arg: unknown) => seen.push(arg) };
+    sim.schedule(5, sink, "discarded");
+    sim.stepWithoutTimers();
+    for (const name of ["first", "second"]) sim.schedule(5, sink, name);
+    sim.runUntil(9);
+    expect(seen).toEqual(["first", "second"]);
+  });
+
   it("rejects an event in the past", () => {
     const sim = new Sim();
     sim.runUntil(5);
