@@ -9,8 +9,9 @@ import { chainsOf } from "../state/missing-rules.ts";
 
 /** The chain of one of Docker's jumps, and its target. */
 const JUMP = /^(FORWARD|DOCKER(?!-USER)\S*) DOCKER(-|$)/;
+const NAT_JUMP = /^(PREROUTING|OUTPUT) DOCKER(-INGRESS)?$/;
 
-/** Why Docker has written a rule. `unpublished` protects the ports that a container does not publish, and `jump` leads to its filter chains. */
+/** Why Docker has written a rule. `unpublished` protects the ports that a container does not publish, and `jump` leads to its chains. */
 export type Purpose =
   "encryption" | "ingress" | "isolation" | "internal" | "icc" | "unpublished" | "masquerade" | "jump";
 
@@ -35,6 +36,9 @@ export function purposeOf(lab: Lab, rule: RuleView): Purpose | null {
   if (tests(rule, "u32", "bpf") && isOfVxlan()) return "encryption";
   if (origin.tool !== "iptables") return null;
   if (action === "chain" && table === "filter") return JUMP.test(chainsOf(rule).join(" ")) ? "jump" : null;
+  // Without that condition, a jump takes the traffic for every address, and is the user's.
+  if (action === "chain" && tests(rule, "dst-type"))
+    return NAT_JUMP.test(chainsOf(rule).join(" ")) ? "jump" : null;
   if (action !== "DROP" && !isSourceNat(rule)) return null;
   const fields = fieldsOf(rule);
   // Docker isolates the ingress address of a task for SCTP too, which tells its rules from a user's.

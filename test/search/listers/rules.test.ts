@@ -212,3 +212,11 @@ test("a foreign rule of another chain replaces nothing", () => {
     ),
   ).toEqual([]);
 });
+
+test.each([
+  ["-m addrtype --dst-type LOCAL", 0],
+  ["", 1],
+])("a jump to Docker's NAT chain with %j has %d edits", (condition, count) => {
+  const own = ["-t nat -N DOCKER", `-t nat -A PREROUTING ${condition} -j DOCKER`];
+  expect(listed(presentRules, own, [], AS_PEER)).toHaveLength(count);
+});
