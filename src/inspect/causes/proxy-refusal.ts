@@ -1,15 +1,23 @@
 /** The packets arrive, but a proxy turns the client away for a reason of its own. */
 
+import type { Hop } from "../../engine/trace/journey.ts";
+import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import type { ProxyRefusal } from "../../host/socket-records.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 
+/** Returns the machine and the two ends of the socket that has received a request at `hop`. */
+export const socketAt = ({ machine, after }: Hop): [machine: string, local: string, remote: string] => [
+  machine,
+  formatIpPort(after.daddr, after.dport ?? 0),
+  formatIpPort(after.saddr, after.sport ?? 0),
+];
+
 /** Returns what the receiver of a connection has recorded about it. */
 export function refusalOf({ lab, request }: Failure): ProxyRefusal | undefined {
   if (request.fate.kind !== "arrived") return undefined;
-  const { machine, after } = request.hops.at(-1)!;
-  const { src, sport, dst, dport } = after;
-  return lab.machine(machine).refusals.find(machine, `${dst}:${dport}`, `${src}:${sport}`);
+  const server = request.hops.at(-1)!;
+  return lab.machine(server.machine).refusals.find(...socketAt(server));
 }
 
 export function refusalText({ program, kind, target, reason }: ProxyRefusal): string {

@@ -7,7 +7,7 @@ import { CHAIN_PROBLEMS } from "../../host/tls/trust.ts";
 import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
-import { refusalOf, refusalText } from "./proxy-refusal.ts";
+import { refusalOf, refusalText, socketAt } from "./proxy-refusal.ts";
 
 /** Returns null if the server has only closed the connection, which has other causes. */
 function messageOf(failure: HandshakeFailure, client: string, listener: string): string | null {
@@ -34,11 +34,10 @@ export function tlsFault(observed: Failure): Fault | null {
   const { lab, request, connection } = observed;
   if (request.fate.kind !== "arrived") return null;
   const [client, server] = [request.hops[0], request.hops.at(-1)!];
-  const { src, sport, dst, dport } = server.after;
+  const { dport } = server.after;
   const { failures } = lab.pki;
   const failure =
-    failures.find(client.machine, connection.source, connection.target) ??
-    failures.find(server.machine, `${dst}:${dport}`, `${src}:${sport}`);
+    failures.find(client.machine, connection.source, connection.target) ?? failures.find(...socketAt(server));
   const message = failure && messageOf(failure, placeText(client), `${dport}/tcp of ${placeText(server)}`);
   const refusal = refusalOf(observed);
   const isRelated = refusal?.kind === "handshake" || (refusal?.kind === "certificate" && message);

@@ -151,6 +151,12 @@ testCauses(
       nginx("server { listen 80; }"),
       curl("[fd02::20]"),
     ],
+    [
+      "a client sends plain text to TLS over IPv6",
+      "tls on b",
+      tls("listen [::]:443 ssl;"),
+      curl("-f [fd02::20]:443"),
+    ],
   ],
 );
 
