@@ -29,7 +29,8 @@ export const ROWS = {
   },
   "short-connections": {
     unit: "Connection",
-    warmUp: 50_000,
+    // V8 optimises a function after 50,000 calls, and many run once for each connection.
+    warmUp: 100_000,
     traffic: "A handshake, 200 bytes in each direction, and a close by the server",
   },
   "captured-plain": packets(640_000, "As `udp-64`; both sides write plain pcap files"),
