@@ -120,7 +120,7 @@ export class NetNs {
 
   /** SNMP counters, indexed by `MIB` (netns_mib). */
   get mib(): Float64Array {
-    this.kernel.flowCache.shared.flushCounters();
+    this.kernel.flowCache.flushUnread();
     return this.mibCells;
   }
 

@@ -34,10 +34,8 @@ class Ipv6Sysctls {
 export class Ipv6Net implements InetNet {
   readonly ns: NetNs;
   readonly prng: Prng;
-  /** The counters of /proc/net/snmp6, indexed by `MIB`. */
-  readonly mib = new Float64Array(MIB_COUNT);
-  /** No shared path defers these. */
-  readonly mibCells = this.mib;
+  /** The array of {@link mib}, for adding to it. */
+  readonly mibCells = new Float64Array(MIB_COUNT);
   /** Transport handlers, indexed by next header. Their `err` receives ICMPv6 types and codes. */
   readonly protocols = new Array<NetProtocol | null>(256).fill(null);
   readonly sysctls = new Ipv6Sysctls();
@@ -67,6 +65,12 @@ export class Ipv6Net implements InetNet {
     this.neighbours = new NeighTable(ns, neighOps, this.prng.stream("neigh"), first?.neighbours ?? null);
     this.peers = new InetPeers(ns.kernel);
     this.fragments = fragments;
+  }
+
+  /** The counters of /proc/net/snmp6, indexed by `MIB`. */
+  get mib(): Float64Array {
+    this.ns.kernel.flowCache.flushUnread();
+    return this.mibCells;
   }
 
   /** Invalidates everything cached from routes, addresses or parameters. */

@@ -226,7 +226,7 @@ export class Table {
 
   /** Packet and byte counts, by slot. */
   get counters(): Float64Array {
-    this.ns.kernel.flowCache.shared.flushCounters();
+    this.ns.kernel.flowCache.flushUnread();
     return this.cells;
   }
 
@@ -330,7 +330,7 @@ export class Table {
       this.chains.push(chain);
       this.byName.set(name, chain);
     }
-    this.ns.kernel.flowCache.shared.flushCounters();
+    this.ns.kernel.flowCache.flushUnread();
     this.cells = state.counters.slice();
     this.freeSlots.length = 0;
     this.freeSlots.push(...state.freeSlots);

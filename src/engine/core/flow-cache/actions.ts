@@ -26,6 +26,12 @@ export class PendingCounters {
     this.bytes = 0;
     this.lastNs = 0;
   }
+
+  clear(): void {
+    this.packets = 0;
+    this.bytes = 0;
+    this.extraSegs = 0;
+  }
 }
 
 /**
@@ -33,7 +39,7 @@ export class PendingCounters {
  */
 export interface Effect<T> {
   (target: T, pending: PendingCounters, arg: number): void;
-  /** Whether it only adds to counters whose getter calls `SharedPaths.flushCounters`, so that a shared path can defer it. */
+  /** Whether it only adds to counters whose getter calls `FlowCache.flushUnread`. */
   isFlushedOnRead?: boolean;
   /** Whether trace records show the counter, so that a traced packet cannot defer the effect. */
   isInTrace?: boolean;
@@ -80,6 +86,31 @@ export class EffectList {
     for (let i = 0; i < this.effects.length; i++)
       if (!isOmitted[i]) copy.add(this.effects[i], this.targets[i], this.lengthDeltas[i], this.args[i]);
     return copy;
+  }
+}
+
+/** The totals of a path for the counters of rules and SNMP. They are most of its effects, and are seldom read. */
+export class UnreadCounters {
+  static readonly unsaved = ["effects"];
+  private readonly effects: EffectList;
+  private readonly pending = new PendingCounters();
+
+  /** Takes those of `all` that are flushed on read, except the omitted ones. */
+  constructor(all: EffectList, isOmitted: readonly boolean[] = []) {
+    this.effects = all.copy(all.effects.map((one, i) => one.isFlushedOnRead !== true || isOmitted[i]));
+  }
+
+  add({ packets, bytes, extraSegs }: PendingCounters, { flowCache }: Kernel): void {
+    const { pending } = this;
+    if (pending.packets === 0) flowCache.unread.push(this);
+    pending.packets += packets;
+    pending.bytes += bytes;
+    pending.extraSegs += extraSegs;
+  }
+
+  flush(): void {
+    applyEffects(this.effects, this.effects.targets, this.pending);
+    this.pending.clear();
   }
 }
 
@@ -195,8 +226,9 @@ export class FlowActions {
   effects = new EffectList();
   /** A traced packet applies some of them at once. For each index up to their number, it has that of the next such one. */
   nextImmediate: readonly number[] = [];
-  /** The others, which wait for {@link flushCounters}. */
+  /** The others wait for {@link flushCounters}, and some of them until they are read. */
   deferredEffects = this.effects;
+  private unread: UnreadCounters | null = null;
   /** Effects on the flow's own connections. Each target is an index into {@link owners}. */
   perFlowEffects = new EffectList();
   /** The table that holds each of the flow's connections. */
@@ -282,12 +314,11 @@ export class FlowActions {
   copy(): FlowActions {
     const copy = new FlowActions();
     copy.effects = this.effects.copy();
-    copy.deferredEffects = copy.effects;
-    if (this.isTraced) {
-      const isImmediate = this.effects.effects.map(({ isInTrace }) => isInTrace === true);
-      copy.deferredEffects = this.effects.copy(isImmediate);
-      copy.nextImmediate = nextIndexes(isImmediate);
-    }
+    const { effects } = this.effects;
+    const isImmediate = effects.map(({ isInTrace }) => this.isTraced && isInTrace === true);
+    copy.deferredEffects = this.effects.copy(effects.map((one, i) => one.isFlushedOnRead ?? isImmediate[i]));
+    copy.unread = new UnreadCounters(this.effects, isImmediate);
+    if (this.isTraced) copy.nextImmediate = nextIndexes(isImmediate);
     copy.perFlowEffects = this.perFlowEffects.copy();
     copy.owners = this.owners.slice();
     copy.hops = this.hops.slice();
@@ -357,12 +388,11 @@ export class FlowActions {
   }
 
   /** Applies the pending counters to the shared objects and resets them. */
-  flushCounters(): void {
+  flushCounters(kernel: Kernel): void {
     const { pending, deferredEffects } = this;
     applyEffects(deferredEffects, deferredEffects.targets, pending);
-    pending.packets = 0;
-    pending.bytes = 0;
-    pending.extraSegs = 0;
+    this.unread!.add(pending, kernel);
+    pending.clear();
     this.isDirty = false;
   }
 }

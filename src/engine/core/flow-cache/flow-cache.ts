@@ -14,7 +14,7 @@ import type { Kernel } from "../kernel.ts";
 import type { NetDevice } from "../net-device.ts";
 import type { NetNs } from "../net-ns.ts";
 import { PACKET_HOST, type Skb } from "../skb.ts";
-import type { FlowActions } from "./actions.ts";
+import type { FlowActions, UnreadCounters } from "./actions.ts";
 import { areUsable } from "./actions.ts";
 import { FIRST_TCP } from "./admission.ts";
 import {
@@ -109,6 +109,8 @@ export class FlowCache implements RecordingSink {
   taggedInBacklog = 0;
   /** Serves the packets that miss. Its hits count as {@link missed} here. */
   readonly shared: SharedPaths;
+  /** The paths whose packets {@link flushUnread} has yet to count. */
+  readonly unread: UnreadCounters[] = [];
   /** During the warm-up, the size of the last large packet, and how many in a row had that size. */
   private largeBytes = 0;
   private largePackets = 0;
@@ -434,6 +436,11 @@ export class FlowCache implements RecordingSink {
     if (recorder.shared !== null || table.find(key) !== 0) return;
     const e = this.store.add(recorder, key);
     if (e !== 0) table.words[e + E_TX_HASH] = recorder.txHash;
+  }
+
+  /** Brings the machine's rule and SNMP counters up to date. Their getters call it. */
+  flushUnread(): void {
+    while (this.unread.length > 0) this.unread.pop()!.flush();
   }
 
   /** Brings a connection's counters and timeout up to date. Call it before reading them. */

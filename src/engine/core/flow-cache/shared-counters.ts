@@ -5,7 +5,7 @@
 import { addRxCounters, addTxCounters } from "../dev.ts";
 import type { Kernel } from "../kernel.ts";
 import type { NetDevice } from "../net-device.ts";
-import { applyEffects, EffectList, PendingCounters } from "./actions.ts";
+import { applyEffects, EffectList, PendingCounters, UnreadCounters } from "./actions.ts";
 
 interface DeviceCount {
   readonly dev: NetDevice;
@@ -16,28 +16,26 @@ const onePacket = new PendingCounters();
 onePacket.packets = 1;
 
 export class SharedCounters {
-  private readonly deferred = new EffectList();
-  private readonly pending = new PendingCounters();
+  private readonly unread: UnreadCounters;
   /** Devices are in flat lists, which need no call for each. */
   private readonly received: DeviceCount[] = [];
   private readonly sent: DeviceCount[] = [];
   private readonly others = new EffectList();
 
-  constructor({ effects, targets, lengthDeltas, args }: EffectList) {
+  constructor(all: EffectList) {
+    const { effects, targets, lengthDeltas, args } = all;
+    this.unread = new UnreadCounters(all);
     effects.forEach((effect, i) => {
       const lengthDelta = lengthDeltas[i];
       if (effect === addRxCounters) this.received.push({ dev: targets[i] as NetDevice, lengthDelta });
       else if (effect === addTxCounters) this.sent.push({ dev: targets[i] as NetDevice, lengthDelta });
-      else if (effect.isFlushedOnRead) this.deferred.add(effect, targets[i], lengthDelta, args[i]);
-      else this.others.add(effect, targets[i], lengthDelta, args[i]);
+      else if (!effect.isFlushedOnRead) this.others.add(effect, targets[i], lengthDelta, args[i]);
     });
   }
 
   /** Counts a packet that has `lenBytes` at the lookup point. */
-  count(lenBytes: number, { flowCache, sim }: Kernel): void {
-    const { pending, received, sent, others } = this;
-    if (pending.packets++ === 0) flowCache.shared.dirty.push(this);
-    pending.bytes += lenBytes;
+  count(lenBytes: number, kernel: Kernel): void {
+    const { received, sent, others } = this;
     for (let i = 0; i < received.length; i++) {
       const { dev, lengthDelta } = received[i];
       dev.rxPackets++;
@@ -49,14 +47,8 @@ export class SharedCounters {
       dev.txBytes += lenBytes + lengthDelta;
     }
     onePacket.bytes = lenBytes;
-    onePacket.lastNs = sim.now;
+    onePacket.lastNs = kernel.sim.now;
+    this.unread.add(onePacket, kernel);
     applyEffects(others, others.targets, onePacket);
-  }
-
-  flushCounters(): void {
-    const { deferred, pending } = this;
-    applyEffects(deferred, deferred.targets, pending);
-    pending.packets = 0;
-    pending.bytes = 0;
   }
 }

@@ -6,7 +6,6 @@ import type { Kernel } from "../kernel.ts";
 import type { Skb } from "../skb.ts";
 import { FLOW_MISS, FLOW_RECORDED, FLOW_REPLAYED, type FlowResult } from "./key.ts";
 import type { RecorderPool } from "./recorder-pool.ts";
-import type { SharedCounters } from "./shared-counters.ts";
 import { SharedKey } from "./shared-key.ts";
 import { SharedRecording } from "./shared-recording.ts";
 import { Probe } from "./shared-step.ts";
@@ -24,8 +23,6 @@ export class SharedPaths {
   replayed = 0;
   /** The cost of a recording, in packets. With 0, every packet without a path is recorded. */
   recordingCost = 8;
-  /** The paths with packets that {@link flushCounters} has not counted yet. */
-  readonly dirty: SharedCounters[] = [];
   private readonly kernel: Kernel;
   private readonly recorders: RecorderPool;
   private readonly key = new SharedKey();
@@ -72,13 +69,8 @@ export class SharedPaths {
     return FLOW_REPLAYED;
   }
 
-  /** Brings the machine's rule and SNMP counters up to date. Their getters call it. */
-  flushCounters(): void {
-    while (this.dirty.length > 0) this.dirty.pop()!.flushCounters();
-  }
-
   private clear(): void {
-    this.flushCounters();
+    this.kernel.flowCache.flushUnread();
     this.configGeneration = this.kernel.configGeneration;
     this.warmupPackets = WARMUP_RECORDINGS * this.recordingCost;
     this.buckets = null;

@@ -119,6 +119,8 @@ export class FlowStore implements DeferredCounters {
     const flowActions = this.actionsOf(e);
     if (--flowActions.flowCount === 0) {
       if (flowActions.isDirty) this.flushCounters();
+      // Otherwise the totals of forgotten paths would pile up.
+      this.kernel.flowCache.flushUnread();
       const candidates = this.byDestination.get(flowActions.destination)!;
       if (candidates.length === 1) this.byDestination.delete(flowActions.destination);
       else candidates.splice(candidates.indexOf(index), 1);
@@ -136,7 +138,7 @@ export class FlowStore implements DeferredCounters {
 
   /** Applies the pending counters to devices, rules and neighbours. */
   flushCounters(): void {
-    for (let i = 0; i < this.dirtyCount; i++) this.dirty[i].flushCounters();
+    for (let i = 0; i < this.dirtyCount; i++) this.dirty[i].flushCounters(this.kernel);
     this.dirtyCount = 0;
   }
 
