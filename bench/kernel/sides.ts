@@ -1,5 +1,4 @@
 /** A lab and its twin in the real kernel, and the traffic that each row sends through both. */
-import { spawnSync } from "node:child_process";
 import { cpuNs } from "../../src/cli/bench/cpu-time.ts";
 import type { KernelNamespace } from "../../src/cli/bench/kernel/namespace.ts";
 import { planLab } from "../../src/cli/bench/kernel/plan-lab.ts";
@@ -10,6 +9,7 @@ import { MS } from "../../src/engine/sim/sim.ts";
 import { deviceName, namespaceName } from "../../src/questions/ends.ts";
 import { ENTRY_ADDRESS, IngressLab, TCP_PORT, UDP_PORTS } from "../ingress-lab.ts";
 import { MESSAGE_BYTES, WRITE_BYTES } from "../tcp-workloads.ts";
+import { Launcher } from "./launcher.ts";
 import type { Tcpdumps } from "./tcpdumps.ts";
 
 /** Minimum CPU time of a round; shorter rounds measure a fast side poorly. */
@@ -26,6 +26,9 @@ const CONNECTIONS = 64;
 /** The overlay's MTU of 1450, less the IP header and the TCP header with timestamps. */
 const FULL_SEGMENT_BYTES = 1398;
 export const MIB = 1 << 20;
+
+const launcher = new Launcher();
+process.on("exit", () => launcher.close());
 
 interface Report {
   readonly ns: number;
@@ -148,11 +151,7 @@ export class Sides {
       clientDev.name,
       ...rest,
     ].map(String);
-    const { status, stdout, stderr, error } = spawnSync(this.packets, words, {
-      input: input ?? "",
-      encoding: "utf8",
-    });
-    if (error !== undefined || status !== 0) throw new Error(`kernel, ${kind}: ${error?.message ?? stderr}`);
+    const stdout = launcher.run([this.packets, ...words], input ?? "");
     const { ns, userNs, sent, arrived } = JSON.parse(stdout) as Report;
     expectAll("kernel", sent, arrived);
     this.lastSent = sent;
