@@ -198,23 +198,25 @@ export function isSkbForwardable(dev: NetDevice, skb: Skb): boolean {
 
 /** Counts a received frame. `lenBytes` includes the Ethernet header. */
 export function countRx(dev: NetDevice, lenBytes: number): void {
-  dev.rxPackets++;
-  dev.rxBytes += lenBytes;
+  dev.rxPacketCell++;
+  dev.rxByteCell += lenBytes;
   if (rec !== null) rec.countShared(addRxCounters, dev, lenBytes);
 }
 
 export function countTx(dev: NetDevice, lenBytes: number): void {
-  dev.txPackets++;
-  dev.txBytes += lenBytes;
+  dev.txPacketCell++;
+  dev.txByteCell += lenBytes;
   if (rec !== null) rec.countShared(addTxCounters, dev, lenBytes);
 }
 
 export function addRxCounters(dev: NetDevice, { packets, bytes }: PendingCounters): void {
-  dev.rxPackets += packets;
-  dev.rxBytes += bytes;
+  dev.rxPacketCell += packets;
+  dev.rxByteCell += bytes;
 }
+addRxCounters.isFlushedOnRead = true;
 
 export function addTxCounters(dev: NetDevice, { packets, bytes }: PendingCounters): void {
-  dev.txPackets += packets;
-  dev.txBytes += bytes;
+  dev.txPacketCell += packets;
+  dev.txByteCell += bytes;
 }
+addTxCounters.isFlushedOnRead = true;

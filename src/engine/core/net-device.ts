@@ -186,14 +186,15 @@ export class NetDevice {
   allmulti = 0;
   /** The number of secondary unicast addresses (dev->uc). */
   secondaryAddrs = 0;
-  rxPackets = 0;
-  rxBytes = DOUBLE;
+  /** The cells of {@link rxPackets} and the three like it, for adding to them. */
+  rxPacketCell = 0;
+  rxByteCell = DOUBLE;
+  txPacketCell = 0;
+  txByteCell = DOUBLE;
   rxDropped = 0;
   rxMulticast = 0;
   /** The multicast and broadcast frames of a NIC or a veth device. Linux has no such counter. */
   rxFlooded = 0;
-  txPackets = 0;
-  txBytes = DOUBLE;
   txDropped = 0;
   /** IPv4 packets dropped because they were addressed to another host (rx_otherhost_dropped). */
   rxOtherhost = 0;
@@ -212,10 +213,30 @@ export class NetDevice {
     this.ifindex = ifindex;
     this.ops = ops;
     this.flags = flags;
-    this.rxBytes = 0;
-    this.txBytes = 0;
+    this.rxByteCell = 0;
+    this.txByteCell = 0;
     this.mtu = mtu;
     netdevUpdateFeatures(this);
+  }
+
+  get rxPackets(): number {
+    this.ns.kernel.flowCache.flushUnread();
+    return this.rxPacketCell;
+  }
+
+  get rxBytes(): number {
+    this.ns.kernel.flowCache.flushUnread();
+    return this.rxByteCell;
+  }
+
+  get txPackets(): number {
+    this.ns.kernel.flowCache.flushUnread();
+    return this.txPacketCell;
+  }
+
+  get txBytes(): number {
+    this.ns.kernel.flowCache.flushUnread();
+    return this.txByteCell;
   }
 
   get mtu(): number {

@@ -104,8 +104,8 @@ export function vlanDoReceive(skb: Skb): -1 | 0 | 1 {
     skb.pktType = PACKET_HOST;
   skb.priority = 0;
   skb.vlanProto = 0;
-  dev.rxPackets++;
-  dev.rxBytes += skb.length;
+  dev.rxPacketCell++;
+  dev.rxByteCell += skb.length;
   if (skb.pktType === PACKET_MULTICAST) dev.rxMulticast++;
   return 1;
 }

@@ -51,7 +51,7 @@ class Wire {
 
   send(skb: Skb, from: NetDevice): void {
     const { loss = 0, duplicate = 0, pass } = this.options;
-    from.txPackets++;
+    from.txPacketCell++;
     const frame = skb.bytes.slice(skb.data, skb.tail);
     skb.scrub();
     const to = this.ends[0] === from ? this.ends[1] : this.ends[0];

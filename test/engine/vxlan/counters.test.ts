@@ -56,7 +56,7 @@ test.each<[options: string, change: string, packet: Injection, result: string, c
     const { ns, send } = router(`${vtep(options)[0]}; ${change}`);
     const dev = ns.device("vx")!;
     expect(send(injection)).toContain(result);
-    const values = { ...dev, ...vxlanOf(dev)! };
+    const values = { ...dev, ...vxlanOf(dev)!, rxPackets: dev.rxPackets, txPackets: dev.txPackets };
     expect(COUNTERS.flatMap((name) => Array(values[name]).fill(name)).join(" ")).toBe(counted);
   },
 );

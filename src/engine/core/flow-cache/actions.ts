@@ -89,7 +89,7 @@ export class EffectList {
   }
 }
 
-/** The totals of a path for the counters of rules and SNMP. They are most of its effects, and are seldom read. */
+/** The totals of a path for the counters of devices, rules and SNMP. They are most of its effects, and are seldom read. */
 export class UnreadCounters {
   static readonly unsaved = ["effects"];
   private readonly effects: EffectList;

@@ -438,7 +438,7 @@ export class FlowCache implements RecordingSink {
     if (e !== 0) table.words[e + E_TX_HASH] = recorder.txHash;
   }
 
-  /** Brings the machine's rule and SNMP counters up to date. Their getters call it. */
+  /** Brings the machine's device, rule and SNMP counters up to date. Their getters call it. */
   flushUnread(): void {
     while (this.unread.length > 0) this.unread.pop()!.flush();
   }

@@ -3,18 +3,29 @@ import { ipCheck } from "../../wire/ipv4.ts";
 import { l4Ports } from "../../wire/ports.ts";
 import type { Kernel } from "../kernel.ts";
 import type { Skb } from "../skb.ts";
-import type { FlowEnd, IdentSource } from "./actions.ts";
+import {
+  applyEffects,
+  type EffectList,
+  type FlowEnd,
+  type IdentSource,
+  PendingCounters,
+  UnreadCounters,
+} from "./actions.ts";
 import { EndState } from "./end-state.ts";
 import { type FrameShape, SharedHeaders, writeHeaders } from "./headers.ts";
 import type { FlowRecorder } from "./recorder.ts";
-import { SharedCounters } from "./shared-counters.ts";
 import type { Probe, SharedStep } from "./shared-step.ts";
+
+const onePacket = new PendingCounters();
+onePacket.packets = 1;
 
 export class SharedPath {
   wasReplayed = false;
   /** The steps that have something to commit. */
   private readonly steps: readonly SharedStep[];
-  private readonly counters: SharedCounters;
+  private readonly unread: UnreadCounters;
+  /** The other effects apply at once, because a process runs after most packets of a short connection, and would flush them. */
+  private readonly effects: EffectList;
   private readonly shape: FrameShape;
   private readonly headers: SharedHeaders;
   private readonly ident: IdentSource | null;
@@ -25,7 +36,8 @@ export class SharedPath {
 
   constructor({ actions, headers, arrived, identBucket }: FlowRecorder, steps: readonly SharedStep[]) {
     this.steps = steps;
-    this.counters = new SharedCounters(actions.effects);
+    this.unread = new UnreadCounters(actions.effects);
+    this.effects = actions.effects.copy(actions.effects.effects.map((one) => one.isFlushedOnRead === true));
     this.shape = actions.shape.copy();
     this.headers = new SharedHeaders(this.shape, headers, arrived);
     this.ident = actions.ident;
@@ -40,7 +52,10 @@ export class SharedPath {
     const { shape, headers, ident } = this;
     const { view } = skb;
     for (let i = 0; i < this.steps.length; i++) this.steps[i].commit!(probe, skb);
-    this.counters.count(skb.tail - skb.data, kernel);
+    onePacket.bytes = skb.tail - skb.data;
+    onePacket.lastNs = kernel.sim.now;
+    this.unread.add(onePacket, kernel);
+    applyEffects(this.effects, this.effects.targets, onePacket);
     const arrived = l4Ports(view, shape.l4);
     if (shape.outer < 0) headers.setPorts(arrived, probe.ports, 0);
     else headers.setPorts(arrived, (probe.innerSport << 16) | probe.innerDport, probe.sport);
