@@ -4,6 +4,8 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addressesOf, addressReplace } from "../../engine/ctl/address.ts";
 import { routeAdd } from "../../engine/ctl/route.ts";
 import { opaqueOf } from "../../engine/drivers/opaque.ts";
+import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
+import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import { formatIp, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { ipOfNumber } from "../../engine/wire/ip-number.ts";
 import { DNS_PORT } from "../../inspect/causes/dns.ts";
@@ -27,7 +29,6 @@ import {
   segmentOf,
   underlayOf,
 } from "../../lab/network/underlay.ts";
-import { dropPolicies, everyRule } from "../../lab/rules/view.ts";
 import { type Exchange, inKernel, listen } from "../../search/exchange/exchange.ts";
 import { type Exit, INTERNET_ADDRESSES, Internet } from "../../search/exchange/internet.ts";
 import type { Loss } from "../../search/exchange/loss.ts";
@@ -183,7 +184,11 @@ export function partnersOf<T extends { readonly name: string }>(
   });
 }
 
-const hasRules = (ns: NetNs): boolean => everyRule(ns).length > 0 || dropPolicies(ns).length > 0;
+const hasRules = (ns: NetNs): boolean =>
+  nftOf(ns).tables.length > 0 ||
+  xtOf(ns).tables.some(({ chains }) =>
+    chains.some(({ policy, rules }) => policy === "DROP" || rules.length > 0),
+  );
 
 /** A container with a VPN avoids its node on purpose, and is left out. */
 const containersOn = ({ orchestrators }: Lab, bridge: Attachment): NetNs[] =>
