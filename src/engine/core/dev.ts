@@ -215,7 +215,7 @@ export function addRxCounters(dev: NetDevice, { packets, bytes }: PendingCounter
 }
 addRxCounters.isFlushedOnRead = true;
 
-export function addTxCounters(dev: NetDevice, { packets, bytes }: PendingCounters): void {
+function addTxCounters(dev: NetDevice, { packets, bytes }: PendingCounters): void {
   dev.txPacketCell += packets;
   dev.txByteCell += bytes;
 }
