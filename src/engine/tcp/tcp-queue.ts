@@ -8,6 +8,7 @@
  */
 import { DOUBLE } from "../../util/double.ts";
 import { isZeroBlock } from "../../util/zero-block.ts";
+import type { SkbPool } from "../core/skb-pool.ts";
 import { csumPartial } from "../wire/checksum.ts";
 import { TCP_FIN, TCP_PSH, TCP_SYN } from "../wire/tcp.ts";
 import { RepeatedBytes } from "./repeated-bytes.ts";
@@ -71,11 +72,10 @@ export class TcpWriteQueue {
   private bytes = NO_BYTES;
   /** Sequence number of the first data byte of the connection. */
   private origin = 0;
-  private readonly spareRings: Uint8Array<ArrayBuffer>[];
+  private readonly pool: SkbPool;
 
-  /** `spareRings` is that of the lab's `SkbPool`. */
-  constructor(spareRings: Uint8Array<ArrayBuffer>[]) {
-    this.spareRings = spareRings;
+  constructor(pool: SkbPool) {
+    this.pool = pool;
   }
 
   /** Starts a stream whose first data byte has sequence number `origin`. */
@@ -338,8 +338,8 @@ export class TcpWriteQueue {
     this.sent = 0;
     this.tail = 0;
     this.skbs = 0;
-    if (this.bytes.length === INITIAL_BYTES && this.spareRings.length < MAX_SPARE_RINGS)
-      this.spareRings.push(this.bytes);
+    if (this.bytes.length === INITIAL_BYTES && this.pool.spareRings.length < MAX_SPARE_RINGS)
+      this.pool.spareRings.push(this.bytes);
     this.bytes = NO_BYTES;
     this.repeated = null;
     this.repeatedBytes = 0;
@@ -348,7 +348,7 @@ export class TcpWriteQueue {
   private growBytes(needed: number, una: number, used: number): void {
     let size = Math.max(this.bytes.length, INITIAL_BYTES);
     while (size < needed) size *= 2;
-    const bytes = (size === INITIAL_BYTES ? this.spareRings.pop() : undefined) ?? new Uint8Array(size);
+    const bytes = (size === INITIAL_BYTES ? this.pool.spareRings.pop() : undefined) ?? new Uint8Array(size);
     if (used > 0) {
       const start = (una - this.origin) & (size - 1);
       const first = Math.min(used, size - start);

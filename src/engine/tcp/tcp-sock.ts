@@ -307,7 +307,7 @@ export class TcpSock extends Sock implements Tasklet {
 
   constructor(ns: NetNs, handlers: TcpTimerHandlers, ca: CongestionOps) {
     super(ns, IPPROTO_TCP);
-    this.queue = new TcpWriteQueue(ns.kernel.pool.spareRings);
+    this.queue = new TcpWriteQueue(ns.kernel.pool);
     this.handlers = handlers;
     this.ca = ca;
     this.atoNs = 0;

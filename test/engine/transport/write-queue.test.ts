@@ -1,5 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { SkbPool } from "../../../src/engine/core/skb-pool.ts";
 import { RepeatedBytes, repeated } from "../../../src/engine/tcp/repeated-bytes.ts";
 import { TcpWriteQueue } from "../../../src/engine/tcp/tcp-queue.ts";
 import { csumFold, csumPartial } from "../../../src/engine/wire/checksum.ts";
@@ -14,7 +15,7 @@ const write = fc.record({
 test("the write queue returns its unacknowledged bytes, however zero blocks and data are mixed", async () => {
   let unstored = 0;
   const property = fc.property(fc.integer(), fc.array(write, { minLength: 8 }), (origin, writes) => {
-    const queue = new TcpWriteQueue([]);
+    const queue = new TcpWriteQueue(new SkbPool());
     queue.start(origin);
     let una = origin;
     let expected = Buffer.alloc(0);
@@ -38,7 +39,7 @@ test("repeated data has the same bytes and sums as stored data, also between oth
   const pattern = Uint8Array.of(7, 200, 31, 4, 99);
   const property = fc.property(fc.integer(), fc.array(write, { minLength: 8 }), (origin, writes) => {
     const [source, whole] = [new RepeatedBytes(pattern, 40_000), repeated(pattern, 40_000)];
-    const queue = new TcpWriteQueue([]);
+    const queue = new TcpWriteQueue(new SkbPool());
     queue.start(origin);
     let [una, from] = [origin, 0];
     let expected = Buffer.alloc(0);

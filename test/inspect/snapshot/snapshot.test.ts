@@ -67,8 +67,8 @@ test("restores the references to unsaved and excluded objects, but not their con
 });
 
 test("a connection that closed in an experiment shares no send buffer with a later one", () => {
-  const { spareRings } = new SkbPool();
-  const [first, later] = [new TcpWriteQueue(spareRings), new TcpWriteQueue(spareRings)];
+  const pool = new SkbPool();
+  const [first, later] = [new TcpWriteQueue(pool), new TcpWriteQueue(pool)];
   first.store(0, Uint8Array.of(1, 2), 0, 2, 0);
   const snapshot = new Snapshot([first]);
   first.clear();
