@@ -82,17 +82,19 @@ interface NeighFilter {
   prefix: Prefix | null;
   /** Mask of the NUD_* states to show; 0 shows all except NUD_NONE and NUD_NOARP. */
   states: number;
+  isUnusedOnly: boolean;
 }
 
 function parseFilter(reader: InetReader, ns: NetNs): NeighFilter {
-  const filter: NeighFilter = { dev: null, prefix: null, states: 0 };
+  const filter: NeighFilter = { dev: null, prefix: null, states: 0, isUnusedOnly: false };
   while (!reader.done) {
     const arg = reader.next();
     if (arg === "dev") filter.dev = deviceNamed(ns, reader.next());
     else if (arg === "nud") filter.states |= parseNudState(reader.next());
+    else if (arg === "unused") filter.isUnusedOnly = true;
     else if (["proxy", "master", "vrf", "nomaster", "proto"].includes(arg)) {
       throw new NotModelledError(`ip neigh show ${arg}`);
-    } else if (arg !== "unused") filter.prefix = reader.prefix(arg === "to" ? reader.next() : arg);
+    } else filter.prefix = reader.prefix(arg === "to" ? reader.next() : arg);
   }
   return filter;
 }
@@ -113,6 +115,7 @@ function selected(filter: NeighFilter, n: Neighbour): boolean {
   const shownByDefault = n.nudState !== NUD_NONE && (n.nudState & NUD_NOARP) === 0;
   if (filter.states === 0 ? !shownByDefault : (n.nudState & filter.states) === 0) return false;
   if (filter.dev !== null && n.dev !== filter.dev) return false;
+  if (filter.isUnusedOnly && hasTimer(n)) return false;
   const { prefix } = filter;
   return prefix === null || ipInPrefix(n.ip, prefix.addr, prefix.len);
 }
