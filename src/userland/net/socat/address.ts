@@ -50,6 +50,7 @@ export type Address =
       readonly kind: "file";
       readonly path: string;
       readonly truncate: boolean;
+      readonly append: boolean;
       /** Maximum bytes to read, or -1 for all. */
       readonly readBytes: number;
     }
@@ -116,7 +117,9 @@ export function parseAddress(text: string, ns: NetNs, preferred: IpFamily): Addr
       return { kind };
     }
     case "file":
-      return fileAddress(KINDS.has(name.toUpperCase()) ? parameters.join(":") : address, options);
+      return KINDS.has(name.toUpperCase())
+        ? fileAddress(name.toUpperCase(), parameters.join(":"), options)
+        : fileAddress("GOPEN", address, options);
     case "tcp-listen":
     case "udp-listen":
     case "udp-recv":
@@ -139,17 +142,18 @@ export function parseAddress(text: string, ns: NetNs, preferred: IpFamily): Addr
   }
 }
 
-function fileAddress(path: string, options: readonly string[]): Address {
+function fileAddress(type: string, path: string, options: readonly string[]): Address {
   let readBytes = -1;
-  let truncate = false;
+  let truncate = type === "CREATE" || type === "CREAT";
+  let append = type === "GOPEN";
   for (const option of options) {
     const [name, value = ""] = option.split("=");
     if (name === "readbytes") readBytes = Number(value);
     else if (name === "trunc") truncate = true;
-    else if (name !== "append" && !IGNORED_OPTIONS.has(name))
-      throw new NotModelledError(`socat option ${option}`);
+    else if (name === "append") append ||= value !== "0";
+    else if (!IGNORED_OPTIONS.has(name)) throw new NotModelledError(`socat option ${option}`);
   }
-  return { kind: "file", path, truncate, readBytes };
+  return { kind: "file", path, truncate, append, readBytes };
 }
 
 /** SOL_UDP, UDP_ENCAP, and UDP_ENCAP_ESPINUDP as an integer or as its bytes. */

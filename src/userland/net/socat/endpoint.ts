@@ -93,9 +93,13 @@ export class FileEnd implements Endpoint {
   private readonly path: string;
   private readonly files: Files;
   private readonly context: ToolContext;
+  private readonly append: boolean;
   private left: string;
+  /** The file offset, which reads and writes share. */
+  private offset = 0;
 
   constructor(address: Extract<Address, { kind: "file" }>, context: ToolContext) {
+    this.append = address.append;
     this.path = address.path.replace(/^\.\//, "");
     this.files = context.files;
     this.context = context;
@@ -110,12 +114,17 @@ export class FileEnd implements Endpoint {
   read(max: number): Uint8Array {
     const block = this.left.slice(0, max);
     this.left = this.left.slice(max);
+    this.offset += block.length;
     return this.isForClient ? utf8Encode(block) : inputBytes(block, this.context);
   }
 
   // biome-ignore lint/correctness/useYield: it never waits
   *write(data: Uint8Array): Coroutine<void> {
-    this.files.set(this.path, (this.files.get(this.path) ?? "") + receivedText(data, this.context));
+    const stored = this.files.get(this.path) ?? "";
+    const text = receivedText(data, this.context);
+    const start = this.append ? stored.length : this.offset;
+    this.offset = start + text.length;
+    this.files.set(this.path, stored.slice(0, start) + text + stored.slice(this.offset));
   }
 }
 
