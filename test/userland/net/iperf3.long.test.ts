@@ -119,3 +119,15 @@ test("the server prints JSON with -J", () => {
   expect(Math.abs(end.sum_received.bytes / 915_000 - 1)).toBeLessThan(0.1);
   expect(end.sum_sent.bytes).toBe(0);
 });
+
+test("the byte limit of a reverse test includes the warm-up", () => {
+  expect(a("iperf3 -c 192.168.200.2 -u -k 3 -O 1 -R")).toMatch(/iperf Done/);
+  expect(a("iperf3 -c 192.168.200.2 -n 3M -O 1 -R -b 10M")).toMatch(/ 1\.75 MBytes .* sender/);
+});
+
+test("the server takes the next test after a client whose datagrams were dropped", () => {
+  lab.shell("b", "iptables -A INPUT -p udp -j DROP");
+  expect(a("iperf3 -u -c 192.168.200.2")).toContain("unable to read from stream socket");
+  lab.shell("b", "iptables -F INPUT; sleep 1");
+  expect(a("iperf3 -u -c 192.168.200.2 -t 1")).toContain("iperf Done.");
+});

@@ -15,7 +15,7 @@ import {
   closeSocket,
   listenTcp,
   openUdp,
-  recvUdp,
+  readableTcp,
   setBuffers,
 } from "../../../host/socket.ts";
 import { SysError } from "../../../util/errors.ts";
@@ -58,50 +58,53 @@ function listenUdp(process: Process, port: number): UdpSock {
   return sk;
 }
 
-/**
- * Accepts UDP streams. Each listening socket connects to its first sender, and a new socket listens for the
- * next stream.
- */
-function* acceptUdp(
-  process: Process,
-  port: number,
-  count: number,
-  first: UdpSock,
-  size: number,
-): Coroutine<Stream[]> {
-  const streams: Stream[] = [];
-  let sk = first;
-  while (streams.length < count) {
-    const { saddr, sport } = yield* recvUdp(sk);
-    sk.connect(saddr, sport);
-    streams.push(new UdpStream(streams.length, size, sk));
-    const connected = sk;
-    if (streams.length < count) sk = listenUdp(process, port);
-    connected.send(UDP_REPLY);
-  }
-  return streams;
+/** Waits for an event on the listening socket of a stream. Throws EPIPE if the client has given up. */
+function* waitForStream(listener: TcpSock | UdpSock, control: TcpSock): Coroutine<void> {
+  if (readableTcp(control)) throw new SysError("EPIPE");
+  yield { queues: [listener.wq, control.wq] };
 }
 
+/** Connects a listening socket to its first sender. It closes the socket if the client gives up. */
+function* acceptUdp(process: Process, sk: UdpSock, control: TcpSock): Coroutine<void> {
+  try {
+    for (;;) {
+      const hello = sk.receive();
+      if (hello !== null) return sk.connect(hello.saddr, hello.sport);
+      yield* waitForStream(sk, control);
+    }
+  } catch (error) {
+    closeSocket(process, sk);
+    throw error;
+  }
+}
+
+/** Fills `streams`. Each UDP stream takes the listening socket, and a new one listens for the next stream. */
 function* acceptStreams(
   { udp, parallel, len, window = 0, congestion, nodelay }: Parameters,
   control: TcpSock,
   listener: TcpSock,
   process: Process,
-): Coroutine<Stream[]> {
+  streams: Stream[],
+): Coroutine<void> {
   const port = listener.sport;
-  const first = udp ? listenUdp(process, port) : null;
-  if (window > 0) setBuffers(first ?? listener, window);
+  let waiting = udp ? listenUdp(process, port) : null;
+  if (window > 0) setBuffers(waiting ?? listener, window);
   yield* sendState(control, STREAMS);
-  if (first !== null) return yield* acceptUdp(process, port, parallel, first, len);
-  const streams: Stream[] = [];
+  while (waiting !== null) {
+    const sk = waiting;
+    yield* acceptUdp(process, sk, control);
+    streams.push(new UdpStream(streams.length, len, sk));
+    waiting = streams.length < parallel ? listenUdp(process, port) : null;
+    sk.send(UDP_REPLY);
+  }
   while (streams.length < parallel) {
+    while (!readableTcp(listener)) yield* waitForStream(listener, control);
     const sk = yield* acceptTcp(process, listener);
     if (congestion !== undefined) tcpSetCongestionControl(sk, tcpCaFind(congestion));
     sk.noDelay = nodelay === true;
-    yield* readBytes(sk, COOKIE_SIZE);
     streams.push(new TcpStream(streams.length, len, sk));
+    yield* readBytes(sk, COOKIE_SIZE);
   }
-  return streams;
 }
 
 function* serveOne(
@@ -118,7 +121,13 @@ function* serveOne(
   const { reverse = false, num, blockcount, len } = parameters;
   const [host, port] = [formatIp(control.daddr), control.dport];
   print(`Accepted connection from ${host}, port ${port}\n`);
-  const streams = yield* acceptStreams(parameters, control, listener, process);
+  const streams: Stream[] = [];
+  try {
+    yield* acceptStreams(parameters, control, listener, process, streams);
+  } catch (error) {
+    for (const stream of streams) stream.close(process);
+    throw error;
+  }
   const start = startJson(parameters, { accepted_connection: { host, port } }, context);
   const report = args.json
     ? new JsonReport(streams, reverse)

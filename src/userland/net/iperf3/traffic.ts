@@ -119,7 +119,8 @@ function readStreams({ streams, meter }: Test, counted: boolean, nowNs: number):
 export function* receive(test: Test, counted = true): Coroutine<void> {
   const { streams, meter, endNs } = test;
   const { sim } = streams[0].sk.ns.kernel;
-  const fromBytes = bytesOf(test);
+  // Unlike that of a sender, the limit of a receiver includes the warm-up.
+  const fromBytes = counted ? 0 : bytesOf(test);
   while (!isOver(test, fromBytes)) {
     if (readStreams(test, counted, sim.now)) continue;
     yield* waitUntil(test, Math.min(endNs, counted ? meter.nextNs : endNs));
