@@ -147,8 +147,8 @@ export function judged<Table extends OptionTable, Result extends object, About e
     ...(lab?.doubts(claim!, since, !isRefuted) ?? []),
     ...doubts,
   ]);
-  const { verdict } = judgement;
-  return { ...commonKeys(judgement, [...(lab?.notes.lines ?? [])]), ...result, verdict };
+  const common = commonKeys(judgement, [...(lab?.notes.lines ?? [])]);
+  return { ...common, ...result, ok: common.ok, verdict: common.verdict };
 }
 
 /** Checks the options, asks, and gives the verdict. Throws UsageError for bad input, and NotModelledError. */

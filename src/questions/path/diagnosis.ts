@@ -93,7 +93,7 @@ export function explainPath(
   probesFail: () => boolean,
 ): Explanation {
   const found = explain({ ...request, isForPath: true });
-  if (!found.ok || !probesFail()) return found;
+  if (!found.succeeded || !probesFail()) return found;
   return explain({
     ...request,
     isForPath: true,

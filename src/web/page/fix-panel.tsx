@@ -58,8 +58,8 @@ export function FixPanel({ client, summary }: FixPanelProps) {
   );
 }
 
-function Result({ client, summary, ok, fix, obstacle }: FixPanelProps & Explanation) {
-  if (ok)
+function Result({ client, summary, succeeded, fix, obstacle }: FixPanelProps & Explanation) {
+  if (succeeded)
     return (
       <p class="fix">
         In a copy of the lab the command succeeded, so no fix could be tested. Run it again, without a pipe if

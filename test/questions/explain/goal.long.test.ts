@@ -87,7 +87,7 @@ test("a datagram without a reply passes with a warning", () => {
   const loaded = load(ROUTED, "db$ nc -lu 7 >/dev/null &");
   expect(explainRequest(loaded, { machine: "app", command: "echo a | nc -u -w1 10.2.0.10 7" })).toMatchObject(
     {
-      ok: true,
+      succeeded: true,
       facts: [],
       causes: [],
       fix: null,
@@ -207,7 +207,8 @@ test("a pass through a dump without its firewall rules is undecided", () => {
   const [dump] = dumpsOf(startLab(ROUTED), "db");
   const loaded = loadDumps([withSection(dump, "iptables", null)], null);
   expect(explainRequest(loaded, { machine: "db", command: "ping -c1 10.2.0.10" })).toMatchObject({
-    ok: true,
+    ok: false,
+    succeeded: true,
     verdict: "undecided",
     doubts: [{ what: expect.stringMatching(/^the dump of db lacks its .*iptables/) }],
   });

@@ -220,8 +220,8 @@ it("names no IPv4 neighbour for an IPv6 request", () => {
 segments: { lan: { subnet6: "fd00::/64" } }
 machines: { a: { lan: "fd00::a" }, c: { lan: "fd00::c" } }
 ---${block(["lab$ crash c"])}`;
-  const { ok, causes } = explain(source, "a", "ping -c1 c");
-  expect(ok).toBe(false);
+  const { succeeded, causes } = explain(source, "a", "ping -c1 c");
+  expect(succeeded).toBe(false);
   expect(JSON.stringify(causes)).not.toMatch(/\d+\.\d+\.\d+\.\d+/);
 });
 

@@ -141,6 +141,6 @@ export function problemSource(name: string): string {
 export function explainProblem(name: string): string {
   const [machine, command] = PROBLEMS[name];
   const source = problemSource(name);
-  const { ok, causes, fix } = createLab({ source, run: false }).explain(machine, command);
-  return ok ? "works" : `${causes[0].code} on ${causes[0].machine}${fix?.verified ? ", fixed" : ""}`;
+  const { succeeded, causes, fix } = createLab({ source, run: false }).explain(machine, command);
+  return succeeded ? "works" : `${causes[0].code} on ${causes[0].machine}${fix?.verified ? ", fixed" : ""}`;
 }

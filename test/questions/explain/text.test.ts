@@ -32,6 +32,7 @@ const FIX: Fix = {
 };
 const FAILED: Explanation = {
   ok: false,
+  succeeded: false,
   verdict: "false",
   doubts: [],
   facts: [],
@@ -43,7 +44,7 @@ const FAILED: Explanation = {
   output: "output\n",
   tries: 0,
 };
-const WORKS = { ok: true, verdict: "true" } as const;
+const WORKS = { ok: true, succeeded: true, verdict: "true" } as const;
 const UNDECIDED = {
   verdict: "undecided",
   doubts: [skipped("a step is missing", "add it")],
