@@ -33,8 +33,14 @@ test("each set-up has a row in the table and in each file, and a broken one has 
   );
   expect(status).toBe(1);
   expect(stdout).toMatch(
-    /^fails: .*\n {2}The path is broken: .*\(length=60\)\.\n\n +Flow cache +No flow cache.*\nlength +packets\/s +packets\/s +new conn\.\/s +new conn\.\/s.*\n60( +-){5}\n1( +[\d,]+ (±\d+%|to [\d,]+)){4}/,
+    /^fails: .*\n {2}The path is broken: .*\(length=60\)\.\n\n +Flow cache +No flow cache.*\nlength /,
   );
+  // Rounds that differ print as a range, and the wider table then continues in a second block.
+  const row = (name: string) =>
+    [...stdout.matchAll(new RegExp(`^${name}( +.*)`, "gm"))].map((line) => line[1]).join("");
+  expect(row("length")).toMatch(/^ +packets\/s +packets\/s +new conn\.\/s +new conn\.\/s +hits$/);
+  expect(row("60")).toMatch(/^( +-){5}$/);
+  expect(row("1")).toMatch(/^( +[\d,]+ (±\d+%|to [\d,]+)){4} +\d+%$/);
   expect(stdout).toMatch(/The cache misses at b\/.*With length=60:.*rule 1/s);
   expect(stdout).not.toMatch(/Goodput|cipher/);
   expect(stderr).toContain("--packet-rate ignores --streams");
