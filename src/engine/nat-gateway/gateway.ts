@@ -13,7 +13,7 @@ import { Ip6Firewall } from "./ip6-firewall.ts";
 import { conntrackSessions, forgetInbound, linuxRules, replaceRules, usesRules } from "./linux-rules.ts";
 import { MemberFilter } from "./members.ts";
 import { unofferedKeyNotes } from "./offers.ts";
-import type { SessionView } from "./session.ts";
+import type { Session, SessionView } from "./session.ts";
 import { SessionTable } from "./session-table.ts";
 import type { GatewaySettings } from "./settings.ts";
 import { admits, type SenderTest } from "./sources.ts";
@@ -36,6 +36,10 @@ function missingFrom(list: readonly Opening[], others: readonly Opening[]): [Ope
         (sender) => admits(one.sources, sender) && !kept.some(({ sources }) => admits(sources, sender)),
       ];
     });
+}
+
+function isOneToOne(settings: GatewaySettings, addr: number): boolean {
+  return settings.public.some(({ publicAddr }) => publicAddr === addr);
 }
 
 export class NatGateway {
@@ -61,6 +65,14 @@ export class NatGateway {
     this.memberFilters = inside.map((dev) => new MemberFilter(this.table, dev, inside));
     this.ip6 = ns.ipv6 === null ? null : new Ip6Firewall(outside);
     ns.natGateway = this;
+    ns.listeners.push({
+      inetAddrRemoved: (dev, addr) => {
+        if (dev === outside) this.flushSessions(({ ends }) => ends.publicAddr === addr);
+      },
+      down: (dev) => {
+        if (dev === outside) this.flushSessions((session) => this.isMasqueraded(session));
+      },
+    });
     ns.sysctl.set("net.ipv4.ip_forward", "1");
     // A hairpin leaves by the interface that it came from, which must not cause a redirect.
     for (const name of ns.sysctl.names()) if (name.endsWith(".send_redirects")) ns.sysctl.set(name, "0");
@@ -111,7 +123,8 @@ export class NatGateway {
     const inherited = leavesRules ? this.sessions() : [];
     if (leavesRules) this.flush();
     for (const { publicAddr } of before.public)
-      if (this.hasAddress(publicAddr)) addressDel(this.outside, publicAddr, 32);
+      if (this.hasAddress(publicAddr) && !isOneToOne(settings, publicAddr))
+        addressDel(this.outside, publicAddr, 32);
     this.table.configure(settings);
     this.install();
     for (const { ends, isEstablished } of inherited) {
@@ -130,6 +143,17 @@ export class NatGateway {
       if (proto === opening.proto && insideAddr === opening.insideAddr && isAtPort && isAffected(remoteAddr))
         session.flush();
     }
+  }
+
+  private flushSessions(isAffected: (session: Session) => boolean): void {
+    for (const session of this.table.all()) if (isAffected(session)) session.flush();
+  }
+
+  /** Reports whether the session stands for a conntrack entry of MASQUERADE, which ends when its device goes down. */
+  private isMasqueraded({ ends, isInbound }: Session): boolean {
+    const { settings } = this;
+    const isShared = ends.publicAddr !== ends.insideAddr && !isOneToOne(settings, ends.publicAddr);
+    return settings.traits.masquerades && isShared && !isInbound;
   }
 
   private hasAddress(addr: number): boolean {

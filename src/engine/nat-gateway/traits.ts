@@ -22,6 +22,8 @@ export interface Traits {
   readonly keepsTracked: boolean;
   /** Whether its site is a virtual network, which has no multicast, and whose public addresses are beyond its border. */
   readonly isCloud: boolean;
+  /** Whether it is a Linux router with MASQUERADE. */
+  readonly masquerades: boolean;
   readonly carriesIp6: boolean;
   readonly publicLimits: PublicLimits | null;
 }
@@ -33,6 +35,7 @@ const USUAL: Traits = {
   tracksOpenPorts: true,
   keepsTracked: false,
   isCloud: false,
+  masquerades: false,
   carriesIp6: true,
   publicLimits: null,
 };
@@ -44,6 +47,8 @@ const AZURE_PUBLIC: PublicLimits = {
 };
 
 const TRAITS: Readonly<Partial<Record<NatPreset, Partial<Traits>>>> = {
+  linux: { masquerades: true },
+  home: { masquerades: true },
   "aws-nat": { isCloud: true, mtu: 8500, answersPings: false },
   "aws-sg": { isCloud: true, tracksOpenPorts: false, keepsTracked: true },
   "azure-nat": { isCloud: true, carriesIp6: false, publicLimits: AZURE_PUBLIC },
