@@ -3,8 +3,9 @@
 import { RepeatedBytes, repeated } from "../engine/tcp/repeated-bytes.ts";
 import { tcpSendmsg } from "../engine/tcp/tcp-sendmsg.ts";
 import type { TcpSock } from "../engine/tcp/tcp-sock.ts";
+import { asciiBytes } from "./ascii.ts";
 import { type Coroutine, waitFor } from "./process.ts";
-import { sendUnencoded } from "./socket.ts";
+import { sendTcp, sendUnencoded } from "./socket.ts";
 import { type TlsSession, tlsOf } from "./tls/session.ts";
 
 const PIECE_BYTES = 1 << 16;
@@ -27,6 +28,16 @@ export function sendRepeated(sk: TcpSock, pattern: Uint8Array, size: number): Co
   return tls === null
     ? sendUnencoded(sk, new RepeatedBytes(pattern, size))
     : sendPieces(sk, recordsOf(tls, pattern, size));
+}
+
+const FILLER = asciiBytes("A");
+
+/** Sends a head and a body of `size` bytes. The head shares its write with the body, or it would take a segment of its own. */
+export function* sendMessage(sk: TcpSock, head: string, size: number): Coroutine<void> {
+  const first = new Uint8Array(head.length + Math.min(size, PIECE_BYTES)).fill(FILLER[0]);
+  first.set(asciiBytes(head));
+  yield* sendTcp(sk, first);
+  if (size > PIECE_BYTES) yield* sendRepeated(sk, FILLER, size - PIECE_BYTES);
 }
 
 /** Sends the pieces as one write. It holds about two send buffers. */
