@@ -9,8 +9,9 @@ import { withClient, withSurroundings } from "../dump-request.ts";
 import { type Destination, lookUp, resolve } from "../ends.ts";
 import { findFaults } from "../path/check-path.ts";
 import type { Question, Subject } from "../question.ts";
-import { type LoadExtras, runLoad } from "./load.ts";
+import { runLoad } from "./load.ts";
 import { LOAD_OPTIONS, type LoadPlan, planLoad, requestCommand, serverOf } from "./plan.ts";
+import type { LoadExtras } from "./sending.ts";
 import type { LoadResult } from "./types.ts";
 
 /**
