@@ -36,7 +36,7 @@ test.each([
 });
 
 test("another key leaves the sessions of a host's own public address", () => {
-  const { gw, out, back } = site({ like: "pfsense", public: { [A]: PUBLIC } });
+  const { gw, out, back } = site({ like: "pfsense", public: { [A]: PUBLIC }, filtering: "port" });
   const first = out();
   gw.nat.set({ hairpin: true });
   expect(gw.nat.mappings()).toHaveLength(1);
