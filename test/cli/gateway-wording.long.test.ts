@@ -32,7 +32,7 @@ test("trace names the translations", async () => {
 });
 
 test("explain has one cause for a hairpin, and -v adds the packet", async () => {
-  const [causes, seen] = (await ask("explain", "pc")).split("Seen:");
+  const [seen, causes] = (await ask("explain", "pc")).split("Cause:");
   expect([causes, seen].map((text) => text.match(/hairpin\s+NAT/gi)?.length)).toEqual([1, 1]);
   expect(await ask("explain", "pc", "-v")).toContain("\n  dropped at gw/host/eth0: hairpin");
 });

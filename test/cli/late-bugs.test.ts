@@ -25,7 +25,7 @@ const REQUEST = { machine: "a", netns: "host", command: "curl -m 2 10.9.0.2" };
 
 test("a failure keeps its cause if the search for a fix throws, but only in the program", () => {
   const explain = () =>
-    explainRequest(labWith("b$ iptables -A INPUT -p tcp -j DROP"), REQUEST, throwing(BUG));
+    explainRequest(labWith("b$ iptables -A INPUT -p tcp -j DROP"), REQUEST, { onProgress: throwing(BUG) });
   const bugs: unknown[] = [];
   expect(keepingBugs(bugs, explain)).toMatchObject({
     verdict: "false",
@@ -37,10 +37,7 @@ test("a failure keeps its cause if the search for a fix throws, but only in the 
 });
 
 test("a pass whose cold start throws is undecided", () => {
-  const ignore = (): void => {};
-  const found = keepingBugs([], () =>
-    explainRequest(labWith(), REQUEST, ignore, ignore, ignore, throwing(BUG)),
-  );
+  const found = keepingBugs([], () => explainRequest(labWith(), REQUEST, { watchSamples: throwing(BUG) }));
   expect(found).toMatchObject({
     verdict: "undecided",
     doubts: [{ what: "the cold start ended with an internal error" }],

@@ -48,6 +48,6 @@ test("blames the error of a job on the job's own line", () => {
 test("prints the notes of a lab file that stops early", () => {
   const notes: string[] = [];
   const lab = load(PAIR, "a$ modprobe nosuch", "a$ iptables --bogus");
-  expect(() => explainRequest(lab, REQUEST, undefined, (note) => notes.push(note))).toThrow("--bogus");
+  expect(() => explainRequest(lab, REQUEST, { onNote: (note) => notes.push(note) })).toThrow("--bogus");
   expect(notes).toEqual([expect.stringContaining("nosuch")]);
 });

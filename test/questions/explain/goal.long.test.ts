@@ -150,12 +150,10 @@ test("a correction for a ping is found in a fresh run, before any other move", (
 test("a partial fix has its commands, and each try is announced", () => {
   const loaded = load(ROUTED, "r1$ sysctl -w net.ipv4.ip_forward=0");
   const [progress, notes]: [unknown[], string[]] = [[], []];
-  const { fix, causes, tries } = explainRequest(
-    loaded,
-    REQUEST,
-    (one) => progress.push(one),
-    (note) => notes.push(note),
-  );
+  const { fix, causes, tries } = explainRequest(loaded, REQUEST, {
+    onProgress: (one) => progress.push(one),
+    onNote: (note) => notes.push(note),
+  });
   const commands = [{ machine: "r1", command: "sysctl -w net.ipv4.ip_forward=1" }];
   expect(fix).toEqual({
     commands,

@@ -71,12 +71,12 @@ test.each<[string, string, Partial<Explanation>]>([
   ["a failure in doubt", "the cause is undecided", UNDECIDED],
   [
     "a fix below a doubt",
-    "To decide, add it. Cause: firewall on b (suspected) b drops it. Seen: a fact. Fix: b$ repair",
+    "To decide, add it. Seen: a fact. Cause: firewall on b (suspected) b drops it. Fix: b$ repair",
     { ...UNDECIDED, causes: [{ ...CAUSE, certainty: "suspected" }], fix: FIX },
   ],
   [
     "an unknown cause",
-    "Seen: Lost. ... 2 3",
+    "Seen: Lost. Cause: unknown on b b drops it. ... 2 3",
     { causes: [{ ...CAUSE, code: "unknown" }], facts: ["Lost"], output: `1\n2\n3\n${LONG.repeat(3)}` },
   ],
   [
