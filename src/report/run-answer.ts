@@ -1,9 +1,6 @@
 /** Words the verdict of `meshwire run` for its last line and its report. */
 
-import type { CommandResult } from "../lab/file/command-result.ts";
 import type { LabFileRun } from "../lab/file/run.ts";
-import { isHarmlessFailure } from "../lab/live/failed-step.ts";
-import { programsOf } from "../lab/live/terminal.ts";
 import { doubtText, type Judgement, type Verdict } from "../lab/verdict.ts";
 import { plural } from "../util/plural.ts";
 import type { Mismatch, RunAnswer } from "./model.ts";
@@ -15,13 +12,6 @@ const shortened = (diff: readonly string[]): readonly string[] =>
   diff.length <= MAX_DIFF_LINES
     ? diff
     : [...diff.slice(0, MAX_DIFF_LINES), `… ${plural(diff.length - MAX_DIFF_LINES, "more line")}`];
-
-/** Reports whether a command without an expectation has failed. That does not change the verdict. */
-export const isUncheckedFailure = ({ ok, problem, result }: CommandResult): boolean =>
-  ok === null &&
-  problem === null &&
-  result.status !== 0 &&
-  !isHarmlessFailure(result.status, programsOf(result));
 
 /** `updated` is the number of mismatches that `--update` accepts. */
 function headlineOf({ results, failures, problems }: LabFileRun, verdict: Verdict, updated: number): string {
@@ -37,8 +27,6 @@ function headlineOf({ results, failures, problems }: LabFileRun, verdict: Verdic
     counts.push(
       checked === 0 ? "no output was compared" : `${plural(checked, "checked command")} as expected`,
     );
-  const unchecked = results.filter(isUncheckedFailure).length;
-  if (unchecked > 0) counts.push(`${plural(unchecked, "unchecked command")} failed`);
   const state = { true: "passes", false: "fails", undecided: "is undecided" }[verdict];
   return `The run ${state}: ${counts.join(", ")}.`;
 }

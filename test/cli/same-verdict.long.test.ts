@@ -57,9 +57,7 @@ ${lines.join("\n")}
 function verdictIn(line: string): Verdict | string {
   if (/undecided|could not run/i.test(line)) return "undecided";
   if (/\bfails\b|not as expected|does not work/.test(line)) return "false";
-  return /\b(works|passes|measured|as expected|unchecked command failed|No problems)\b/.test(line)
-    ? "true"
-    : line;
+  return /\b(works|passes|measured|as expected|No problems)\b/.test(line) ? "true" : line;
 }
 
 /** Runs a command, and checks its JSON against its status. `report` is the name of the file for `--report`. */

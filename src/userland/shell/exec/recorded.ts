@@ -51,6 +51,7 @@ export function* recorded(
   const { errorOffset } = programs;
   const record = programs.start(invocationOf(words), context.ns, state.options.has("e"));
   record.passage = state.position.command;
+  record.isTested = shell.isInCondition;
   // `cat a > b` copies a file.
   if (record.name === "cat" && underlyingSink(io.out) instanceof FileSink) record.role = "change";
   const isTyped = !record.isLeftover && !state.isJob && programs.managers === 0;

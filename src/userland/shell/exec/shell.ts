@@ -258,6 +258,7 @@ export class Shell implements RunningShell, ParameterContext {
       const { when, pipeline } = list.items[i];
       if (when !== "always" && (this.state.status === 0) !== (when === "success")) {
         if (when === "success") programs?.skip(plannedIn({ lists: [{ ...list, items: [list.items[i]] }] }));
+        else programs?.skipGuard(first);
         continue;
       }
       if (when === "failure") programs?.guard(first, "||");
