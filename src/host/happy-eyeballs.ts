@@ -1,4 +1,4 @@
-/** Connects to a host that has addresses of both families. */
+/** Connects to a host that has several addresses. */
 
 import type { Sim } from "../engine/sim/sim.ts";
 import { SEC } from "../engine/sim/sim.ts";
@@ -12,7 +12,7 @@ import { type ConnectOptions, connectTcp } from "./socket.ts";
  * Runs `connect` for the addresses of the first one's family and, after `delayNs` or its failure, also for the others
  * (RFC 8305). Returns the first connection, or throws the last SysError. `connect` may block only in `connectTcp`.
  */
-export function raceFamilies(
+function raceFamilies(
   sim: Sim,
   addrs: readonly IpAddr[],
   delayNs: number,
@@ -65,6 +65,30 @@ function cancel(attempt: Coroutine<TcpSock>): void {
   } catch (error) {
     if (error !== cancelled) throw error;
   }
+}
+
+const CURL_FALLBACK_NS = 0.2 * SEC;
+
+/**
+ * Connects as curl does, with the addresses of each family in turn. `connect` gets the time after which the next address
+ * has its turn: half of what remains until `deadlineNs`, or Infinity for the last. Throws the last SysError.
+ */
+export function tryAddresses(
+  sim: Sim,
+  addrs: readonly IpAddr[],
+  deadlineNs: number,
+  connect: (addr: IpAddr, turnNs: number) => Coroutine<TcpSock>,
+): Coroutine<TcpSock> {
+  function* inTurn(family: readonly IpAddr[]): Coroutine<TcpSock> {
+    for (const addr of family.slice(0, -1))
+      try {
+        return yield* connect(addr, Math.ceil((deadlineNs - sim.now) / 2));
+      } catch (error) {
+        if (!(error instanceof SysError) || sim.now >= deadlineNs) throw error;
+      }
+    return yield* connect(family.at(-1)!, Infinity);
+  }
+  return raceFamilies(sim, addrs, CURL_FALLBACK_NS, inTurn);
 }
 
 const GO_FALLBACK_NS = 0.3 * SEC;

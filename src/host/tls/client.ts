@@ -92,9 +92,10 @@ export function* connectStream(
   addr: IpAddr | readonly IpAddr[],
   port: number,
   options: StreamOptions,
+  dial: typeof dialHost = dialHost,
 ): Coroutine<TcpSock> {
   const deadlineNs = process.machine.kernel.sim.now + (options.timeoutNs ?? Infinity);
-  const sk = yield* dialHost(process, typeof addr === "number" ? [addr] : addr, port, options);
+  const sk = yield* dial(process, typeof addr === "number" ? [addr] : addr, port, options);
   try {
     if (options.tls !== undefined) yield* startTls(process, sk, options.tls, deadlineNs);
     return sk;

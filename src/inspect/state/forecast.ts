@@ -17,6 +17,8 @@ export interface Period {
   readonly endNs: number;
   readonly lengthNs: number;
   readonly requests: number;
+  /** The connections that it added to pools of a fixed size, which are no leak. */
+  readonly pooled?: number;
 }
 
 export interface Filling {
@@ -36,10 +38,10 @@ function heldCounter(freeNs: readonly number[]): (timeNs: number) => number {
 }
 
 function fillsAfterNs(pool: Pool, earlier: readonly number[], period: Period): number | null {
-  const { endNs, lengthNs, requests } = period;
+  const { endNs, lengthNs, requests, pooled = 0 } = period;
   const isLongLived = (freeNs: number): boolean => freeNs > endNs + LONG_LIVED_NS;
   const opened = pool.freeNs.filter(isLongLived).length - earlier.filter(isLongLived).length;
-  const leaks = opened >= Math.max(MIN_LEAKED, requests * MIN_LEAKED_SHARE);
+  const leaks = opened - pooled >= Math.max(MIN_LEAKED, requests * MIN_LEAKED_SHARE);
   const held = heldCounter(pool.freeNs);
   const heldEarlier = heldCounter(earlier);
   const openByChance = leaks ? 0 : Math.max(0, opened);

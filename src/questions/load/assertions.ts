@@ -183,6 +183,7 @@ export function judgeDeadUrl(
   since: number,
   responseMs: number | null = null,
   { failed, unfinished }: Record<"failed" | "unfinished", readonly Doubt[]> = { failed: [], unfinished: [] },
+  redirect?: Doubt,
 ): Pick<LoadResult, "ok" | "verdict" | "violations" | "doubts"> {
   const kinds = Object.keys(outage.kinds);
   const isGuess =
@@ -193,6 +194,7 @@ export function judgeDeadUrl(
     ) &&
     kinds.every((kind) => /^(status 4|invalid response|closed|reset|response timeout|tls)/.test(kind));
   const unproven = [...failed, ...lab.doubts("failed", since), ...(isGuess ? [OTHER_PROTOCOL] : [])];
+  if (redirect !== undefined) unproven.push(redirect);
   const judgement = judge(unproven.length === 0, [
     ...unproven,
     ...unfinished,

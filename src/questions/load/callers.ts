@@ -42,8 +42,7 @@ export class Callers {
       () => this.initial.find(isOwn) ?? containersOf(this.lab).find(isOwn),
     );
     if (own !== undefined && !isCalled) this.first.add(own);
-    // Only a lab with `calls` describes a whole application. Any other asks whether the network recovers.
-    if (own?.hasLocalData && this.lab.spec.calls !== undefined) {
+    if (own?.hasLocalData) {
       const homes = this.initial.filter(({ workload }) => workload === own.workload);
       const isHome = homes.some(({ ns }) => ns.kernel.name === own.ns.kernel.name);
       if (homes.length > 0 && !isHome) this.moved.add(own.workload);

@@ -9,6 +9,8 @@ import type { Lab } from "../../lab/lab.ts";
 import { positionText } from "../../lab/rules/view.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
+import { sum } from "../../util/sum.ts";
+import type { CallRow } from "./calls.ts";
 import { jsonNameOf } from "./json-name.ts";
 import { type LoadPlan, startNsOf } from "./plan.ts";
 import { msOf, RECOVERY_NS } from "./tally.ts";
@@ -39,20 +41,32 @@ export class Outlook {
   private readonly plan: LoadPlan;
   /** The number of requests in the period. */
   private readonly requests: number;
-  private first: readonly Pool[] = [];
+  private readonly calls: readonly CallRow[];
+  /** Null if the period started before the first response, while clients and proxies were still opening connections. */
+  private first: readonly Pool[] | null = null;
+  private pooledBefore = 0;
   /** Both readings precede a request, so that a bucket has had the same time to refill. */
   private middleAllowances: readonly RuleAllowance[] = [];
   private lastAllowances: readonly RuleAllowance[] = [];
 
-  constructor(lab: Lab, plan: LoadPlan) {
+  constructor(lab: Lab, plan: LoadPlan, calls: readonly CallRow[]) {
     this.lab = lab;
+    this.calls = calls;
     this.plan = plan;
     const wanted = Math.max(PERIOD_REQUESTS, Math.floor((plan.rate * RECOVERY_NS) / SEC));
     this.requests = Math.min(wanted, Math.ceil(plan.requests / 2));
   }
 
-  beforeRequest(index: number): void {
-    if (index === this.plan.requests - this.requests) this.first = poolsOf(this.lab);
+  /** Counts the connections that calls have opened for a `pool`, which stops growing at its size. */
+  private pooled(): number {
+    return sum(this.calls, ({ call, counts }) => (call.pool === undefined ? 0 : counts.connections));
+  }
+
+  beforeRequest(index: number, hasOneEnded: boolean): void {
+    if (index === this.plan.requests - this.requests && hasOneEnded) {
+      this.first = poolsOf(this.lab);
+      this.pooledBefore = this.pooled();
+    }
     if (index === Math.floor(this.plan.requests / 2)) this.middleAllowances = readAllowances(this.lab);
     if (index === this.plan.requests - 1) this.lastAllowances = readAllowances(this.lab);
   }
@@ -75,11 +89,12 @@ export class Outlook {
 
   /** Call it when the last request has ended. It returns the first pool of each kind and place to fill. */
   exhaustions(sinceNs: number, isExempt: (pool: Pool) => boolean): Exhaustion[] {
-    const { lab, plan, requests } = this;
+    const { lab, plan, requests, first } = this;
     const lengthNs = startNsOf(requests, plan.rate);
     if (lengthNs < MIN_PERIOD_NS) return [];
     const pools = poolsOf(lab).filter((pool) => !isExempt(pool));
-    const all = forecast(this.first, pools, { endNs: lab.sim.now, lengthNs, requests }).map(
+    const period = { endNs: lab.sim.now, lengthNs, requests, pooled: this.pooled() - this.pooledBefore };
+    const all = (first === null ? [] : forecast(first, pools, period)).map(
       ({ pool, afterNs }): Exhaustion => ({
         kind: pool.kind,
         ...placeKeys(pool.ns),

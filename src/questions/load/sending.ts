@@ -7,6 +7,7 @@ import type { MachineObserver } from "../../host/observer.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { placeOf } from "../../lab/network/underlay.ts";
+import type { Doubt } from "../../lab/verdict.ts";
 import { ConditionsWatch } from "../conditions/watch.ts";
 import { CallTally } from "./calls.ts";
 import { type Client, Request, serverKey } from "./client.ts";
@@ -67,6 +68,7 @@ export class Sending {
   /** The lab may still be reacting to its file, so the start is traced too. */
   private hasReaction = true;
   private lastTookNs = 0;
+  private hasSucceeded = false;
   private mayBeDead: boolean;
   isDead = false;
   /** No request has succeeded so far, but a command may still start the server. */
@@ -95,9 +97,14 @@ export class Sending {
     this.tally = new Tally(plan);
     this.lenientTally = new Tally(plan);
     this.services = new ServiceWatch(live.lab, plan);
-    this.outlook = new Outlook(live.lab, plan);
     this.watch = new ConditionsWatch(live.lab);
     this.calls = new CallTally(live.lab);
+    this.outlook = new Outlook(live.lab, plan, this.calls.rows);
+  }
+
+  /** Present if the URL has redirected, and no request has succeeded. */
+  get redirect(): Doubt | undefined {
+    return this.client instanceof HttpClient && !this.hasSucceeded ? this.client.redirect : undefined;
   }
 
   /** Makes a request that is not counted, and waits for its end. */
@@ -173,7 +180,7 @@ export class Sending {
     }
     if (now < sendNs) return;
     if (this.sent % PROGRESS_REQUESTS === 0) onProgress(this.sent);
-    this.outlook.beforeRequest(this.sent);
+    this.outlook.beforeRequest(this.sent, this.counted > 0);
     const request = new Request(this.sent++, now);
     this.open.set(request.index, request);
     this.client.send(request);
@@ -189,6 +196,7 @@ export class Sending {
     this.onCounted?.(counted);
     this.lenientTally.add(request);
     if (request.failure === null) this.lastTookNs = request.endNs! - request.startNs;
+    this.hasSucceeded ||= request.failure === null;
     this.awaitsServer &&= request.failure !== null;
     if (!this.mayBeDead) return;
     const { plan } = this;

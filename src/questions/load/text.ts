@@ -203,7 +203,7 @@ function outlookLines(runs: readonly LoadRun[]): string[] {
 }
 
 const DEFINITIONS = [
-  "A request fails without a good response within its timeout. Its time includes the work of the server, which `bench` omits.",
+  "A request fails without a response of status 2xx, or a UDP reply, within its timeout. Its time includes the work of the server, which `bench` omits.",
   "An outage is a series of failed requests less than 5 s apart. It is partial if a tenth of its requests succeed.",
 ];
 const BACK =

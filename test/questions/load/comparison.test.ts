@@ -39,10 +39,10 @@ test.each([
     "Possible single points of failure (not proven): a.",
   ],
   [runOf([outage(10, 57)]), "47.0 s", LATE],
-  [runOf([BRIEF, outage(59, 60)]), "2.0 s, 1 more", `${AGAIN} ${LATE}`],
+  [runOf([BRIEF, outage(59, 60)]), "2.0 s, longest of 2", `${AGAIN} ${LATE}`],
   [
     runOf([BRIEF, outage(30, 33), outage(59, 60)]),
-    "3.0 s, 2 more",
+    "3.0 s, longest of 3",
     `No single point of failure was found. ${AGAIN}`,
   ],
 ])("run %# has its longest outage and its conclusion", (run, longest, conclusion) => {

@@ -92,6 +92,42 @@ test("a dead address of a name fails, although the client tries the next", () =>
   });
 });
 
+const SILENT_FIRST = [
+  "gw$ iptables -A INPUT -p tcp -j DROP",
+  "pc$ printf '10.5.0.2 shop\\n192.168.1.1 shop\\n10.5.0.11 shop\\n' >>/etc/hosts",
+];
+
+test("a silent address of a name gets half of the remaining time, in a load and in curl", () => {
+  const { failed, requestMs } = load({ url: "http://shop/", timeout: "800ms" }, ...SILENT_FIRST);
+  expect([failed, Math.floor(requestMs.p50 / 20) * 20]).toEqual([0, 600]);
+  const { status, text } = start(...SILENT_FIRST).shell("pc", "curl -sv -m 2 shop");
+  expect([status, text.match(/\d+(?=ms, move on)/g)]).toEqual([0, ["1000", "500"]]);
+});
+
+const redirecting = (location: string): string[] => [
+  `web$ echo 'events {} http { server { listen 81; return 301 ${location}; } }' >/etc/nginx/nginx.conf`,
+  "web$ nginx",
+];
+
+test.each([[{}], [{ maxFailed: 0, at: ["0 lab$ crash gw"], from: "web" }], [{ at: ["1s web$ true"] }]])(
+  "a URL that only redirects is undecided with %j, and the message has no secret",
+  (options) => {
+    const lines = redirecting("https://me:hunter2@shop/login?token=hunter2");
+    const result = load({ url: "10.5.0.11:81", ...options }, ...lines);
+    expect(result).toMatchObject({ verdict: "undecided", outages: [{ kinds: { "status 301": 3 } }] });
+    expect(result.doubts[0].what).toContain("status 301 to https://shop/login?...");
+    expect(JSON.stringify(result)).not.toContain("hunter2");
+  },
+);
+
+test("a redirect that starts during the load is a failure", () => {
+  const at = ["500ms web$ iptables -t nat -A PREROUTING -p tcp --dport 80 -j REDIRECT --to-ports 81"];
+  expect(load({ at, maxFailed: 0 }, ...redirecting("/sorry"))).toMatchObject({
+    verdict: "false",
+    outages: [{ kinds: { "status 301": 2 } }],
+  });
+});
+
 test("commands that fail or do not end are doubts", () => {
   const at = ["false", "nosuch; true", "cat /no", "curl ftp://web/", "sleep 9", "sleep 1", "true"].map(
     (text) => `1s pc$ ${text}`,

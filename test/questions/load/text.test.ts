@@ -241,7 +241,7 @@ test("an outage in which most requests succeed is called partial", () => {
   const partial = outage(10, 19.2, { failed: 11 });
   expect([outageTitle(partial, false), longestOutageText(runOf([outage(1, 2), partial]))]).toEqual([
     "Partial outage of 9.2 s",
-    "9.2 s partial, 1 more",
+    "9.2 s partial, longest of 2",
   ]);
 });
 

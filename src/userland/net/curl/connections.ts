@@ -16,7 +16,7 @@ import {
   parseIp,
 } from "../../../engine/wire/ip-address.ts";
 import { addressesIfAny, familyOption } from "../../../host/dns/resolver.ts";
-import { raceFamilies } from "../../../host/happy-eyeballs.ts";
+import { tryAddresses } from "../../../host/happy-eyeballs.ts";
 import { bareHost, literalOf, zoneOf } from "../../../host/host-text.ts";
 import { KEY_HINT, rejectIp6 } from "../../../host/ipv6.ts";
 import type { Machine } from "../../../host/machine.ts";
@@ -38,9 +38,6 @@ export class CurlError extends Error {
     this.status = status;
   }
 }
-
-/** The delay before the second address family is tried. */
-const FALLBACK_NS = SEC / 5;
 
 export const millis = (ns: number): number => Math.floor(ns / 1e6);
 
@@ -209,11 +206,13 @@ export class Connections {
     if (list.length === 0) throw new CurlError(7, texts.refused);
     if (args.family !== 4) noteLocalhost(context, url.host, url.port);
     transfer.lookupNs = sim.now - transfer.startNs;
+    const { overall, limit } = this.deadlines(transfer);
     try {
-      return yield* raceFamilies(sim, list, FALLBACK_NS, (addrs) => this.connectAny(addrs, url, transfer));
+      return yield* tryAddresses(sim, list, Math.min(overall, limit), (addr, turnNs) =>
+        this.attempt(addr, turnNs, url, transfer),
+      );
     } catch (error) {
       if (!(error instanceof SysError)) throw error;
-      const { overall, limit } = this.deadlines(transfer);
       const spentMs = millis(sim.now - transfer.startNs);
       if (sim.now >= overall) throw new CurlError(28, `Connection timed out after ${spentMs} milliseconds`);
       const text = `Failed to connect to ${url.host}${texts.port}${url.port} after ${spentMs} ms: `;
@@ -224,31 +223,26 @@ export class Connections {
     }
   }
 
-  /** Tries the addresses of one family in turn. Throws the last SysError. */
-  private *connectAny(
-    [addr, ...rest]: readonly IpAddr[],
-    url: Destination,
-    transfer: Transfer,
-  ): Coroutine<TcpSock> {
+  /** Tries one address for at most `turnNs`, and reports the attempt. */
+  private *attempt(addr: IpAddr, turnNs: number, url: Destination, transfer: Transfer): Coroutine<TcpSock> {
     const { sim } = this.context.machine.kernel;
     const { overall, limit } = this.deadlines(transfer);
     const startNs = sim.now;
     this.info(transfer, `  Trying ${formatIpPort(addr, url.port)}...`);
     try {
-      return yield* this.connectOne(addr, url, Math.min(overall, limit) - sim.now);
+      return yield* this.connectOne(addr, url, Math.min(overall, limit, startNs + turnNs) - sim.now);
     } catch (error) {
       if (!(error instanceof SysError)) throw error;
       const reason = strerror(error.code);
-      if (sim.now >= limit && sim.now < overall)
+      if (sim.now >= Math.min(limit, startNs + turnNs) && sim.now < overall)
         this.info(
           transfer,
-          `ipv${ipFamily(addr)} connect timeout after ${millis(limit - transfer.startNs)}ms, move on!`,
+          `ipv${ipFamily(addr)} connect timeout after ${millis(Math.min(turnNs, limit - transfer.startNs))}ms, move on!`,
         );
       else if (isIp6(addr) && sim.now === startNs && error.code !== "ECONNREFUSED")
         this.info(transfer, `Immediate connect fail for ${formatIp(addr)}: ${reason}`);
       else this.info(transfer, `connect to ${formatIp(addr)} port ${url.port} failed: ${reason}`);
-      if (rest.length === 0 || sim.now >= Math.min(overall, limit)) throw error;
-      return yield* this.connectAny(rest, url, transfer);
+      throw error;
     }
   }
 
