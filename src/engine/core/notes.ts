@@ -34,6 +34,8 @@ export interface Omission {
   readonly meetings?: Meetings;
   /** Present if it is a step that failed or was skipped. */
   readonly step?: Doubt;
+  /** That step only sent requests or read state, so the lab is set up as its author meant. */
+  readonly isTest?: boolean;
 }
 
 export const stepOmission = (step: Doubt): Omission => ({ what: step.what, effect: "any", step });
@@ -156,8 +158,8 @@ export class Notes {
   }
 
   /** Records steps of the set-up that failed or were skipped. */
-  failSteps(steps: readonly Doubt[]): void {
-    for (const step of steps) this.omit(stepOmission(step));
+  failSteps(steps: readonly Doubt[], isTest = false): void {
+    for (const step of steps) this.omit({ ...stepOmission(step), ...(isTest && { isTest }) });
   }
 
   /** Records a step that may differ on a real machine, and announces it once. */

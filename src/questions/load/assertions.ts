@@ -8,6 +8,7 @@ import { type Doubt, hasDoubt, judge, skipped } from "../../lab/verdict.ts";
 import { plural } from "../../util/plural.ts";
 import { linksOf } from "../conditions/links.ts";
 import { endsTooSoon, mayLastUntil } from "./chance.ts";
+import { labDoubts } from "./lab-doubts.ts";
 import { judgeP99 } from "./latency-limit.ts";
 import { hasAssertion, type LoadPlan, serverText } from "./plan.ts";
 import type { Schedule } from "./schedule.ts";
@@ -105,14 +106,14 @@ export function judgeLoad(
 ): Pick<LoadResult, "ok" | "verdict" | "violations" | "doubts"> {
   const { maxOutageNs, maxFailed, commands } = plan;
   const { outages, failed } = figures;
-  const ofLab = lab.doubts("timely", since, hasPassed);
+  const ofLab = labDoubts(lab, "timely", since, hasPassed);
   // What an update brought and the lab ignores, such as a probe, might have kept requests from a broken server.
-  const isPartlyModelled = lab
-    .doubts("delivered", lab.notes.mark())
-    .some(({ kind, what }) => kind === "not-modelled" && !earlier.some((one) => one.what === what));
-  const unproven = lab.doubts("failed", since, hasPassed);
+  const isPartlyModelled = labDoubts(lab, "delivered", lab.notes.mark()).some(
+    ({ kind, what }) => kind === "not-modelled" && !earlier.some((one) => one.what === what),
+  );
+  const unproven = labDoubts(lab, "failed", since, hasPassed);
   // The real proxy's outage could be longer or shorter.
-  const isLengthKnown = ofLab.length === lab.doubts("delivered", since, hasPassed).length;
+  const isLengthKnown = ofLab.length === labDoubts(lab, "delivered", since, hasPassed).length;
   const certain = outages
     .filter((outage) => !lacksOnlyPorts(outage))
     .filter(
@@ -154,7 +155,7 @@ export function judgeLoad(
   else if (hasPassed)
     return judgeLoad(lab, plan, figures, schedule, earlier, since, uncovered, unknown, false);
   const judgement = judge(violations.length > 0, doubts);
-  const unmet = lab.doubts("timely", since).filter((one) => !hasDoubt(ofLab, one));
+  const unmet = labDoubts(lab, "timely", since).filter((one) => !hasDoubt(ofLab, one));
   const failedSteps = [
     ...earlier.filter((one) => one.kind === "failed" && !hasDoubt(unmet, one)),
     ...schedule.failed,
@@ -193,12 +194,12 @@ export function judgeDeadUrl(
       ({ code }) => code === "unknown" || code === "tls" || kinds[0].startsWith("status 4"),
     ) &&
     kinds.every((kind) => /^(status 4|invalid response|closed|reset|response timeout|tls)/.test(kind));
-  const unproven = [...failed, ...lab.doubts("failed", since), ...(isGuess ? [OTHER_PROTOCOL] : [])];
+  const unproven = [...failed, ...labDoubts(lab, "failed", since), ...(isGuess ? [OTHER_PROTOCOL] : [])];
   if (redirect !== undefined) unproven.push(redirect);
   const judgement = judge(unproven.length === 0, [
     ...unproven,
     ...unfinished,
-    ...lab.doubts("delivered", since),
+    ...labDoubts(lab, "delivered", since),
   ]);
   const mayLackServer = kinds[0] !== "dns" && outage.causes.every(({ code }) => SILENT_SERVER.includes(code));
   const advice = plan.protocol === "udp" && responseMs === null && mayLackServer ? NEEDS_REPLY : null;

@@ -121,11 +121,11 @@ test.each([
   expect([run.verdict, run.withoutData]).toEqual([verdict, verdict === "true" ? undefined : ["db"]]);
 });
 
-test("the first server moves away from its volume, and the verdict is undecided", () => {
+test.each([[[]], [undefined]])("with the calls %j, a server that leaves its volume is undecided", (calls) => {
   const shop = service("shop", "n2", "-p 81:80 --mount src=data,dst=/data whoami");
   const move =
     "1s n1$ docker service update -d --constraint-rm node.hostname==n2 --constraint-add node.hostname==n1 shop";
-  const run = loadOf([], [shop], { duration: "30s", rate: 1, at: [move], maxOutage: "30s" });
+  const run = loadOf(calls, [shop], { duration: "30s", rate: 1, at: [move], maxOutage: "30s" });
   expect([run.verdict, run.withoutData]).toEqual(["undecided", ["shop"]]);
 });
 
@@ -236,4 +236,13 @@ test("the bytes on the WAN include those from before a reboot", () => {
   const bytesOf = (at: string[]): number =>
     loadOf(CHAIN, TIERS, { at }).wan.find(({ machine }) => machine === "n2")!.bytes;
   expect(bytesOf(["1.7s lab$ crash n2", "1.75s lab$ boot n2"])).toBeGreaterThan(0.8 * bytesOf([]));
+});
+
+test.each([
+  [{ times: 40 }, "1s"],
+  [{ pool: 100 }, "2s"],
+])("the connections of a call with %j that are still opening give no forecast", (keys, duration) => {
+  const calls = [{ from: "shop", to: "db:80", ...keys }];
+  const run = loadOf(calls, [SHOP, service("db", "n2")], { duration, rate: 20 });
+  expect([run.failed, run.exhaustions]).toEqual([0, []]);
 });
