@@ -122,7 +122,7 @@ function allocateNodePorts(spec: Spec, old: Spec | undefined, { ownerOf, prng }:
     );
 }
 
-/** No controller assigns addresses to load balancers, so they come from the manifest. */
+/** The address of a load balancer comes from the manifest. Without one, ServiceLB of k3s may publish those of the nodes. */
 function loadBalancerOf({ spec, status }: Service, old: Service | undefined): NonNullable<Service["status"]> {
   if (spec.type !== "LoadBalancer") return { loadBalancer: {} };
   const given = status?.loadBalancer?.ingress ?? [];

@@ -62,7 +62,7 @@ export const allowsNode = (
 const collides = (a: HostPort, b: HostPort): boolean =>
   a.hostPort === b.hostPort && a.protocol === b.protocol && (a.hostIP ?? b.hostIP) === (b.hostIP ?? a.hostIP);
 
-const hasPortConflict = (ports: readonly HostPort[], others: readonly Pod[]): boolean =>
+export const hasPortConflict = (ports: readonly HostPort[], others: readonly Pod[]): boolean =>
   ports.some((a) => others.some(({ spec }) => hostPortsOf(spec).some((b) => collides(a, b))));
 
 const toleratesNoSchedule = ({ tolerations = [] }: PodSpec, taint: string): boolean =>

@@ -21,7 +21,7 @@ const SERVER_KEYS =
   cluster-* service-cidr etcd-* datastore-* secrets-encryption default-local-storage-path disable disable-network-policy
   kube-apiserver-arg kube-controller-manager-arg kube-scheduler-arg`.split(/\s+/);
 /** A flag adds to the files' values of these options, and replaces those of the others. */
-const LISTS = ["node-ip", "node-external-ip"];
+const LISTS = ["node-ip", "node-external-ip", "disable"];
 
 export const K3S_SUPPORT = new SettingTable([
   modelled("node-ip, node-external-ip, flannel-iface"),
@@ -50,6 +50,7 @@ export interface K3sConfig {
   readonly flannelExternalIp?: boolean | undefined;
   /** The option `cluster-init`. */
   readonly startsEtcd?: boolean | undefined;
+  readonly disablesServiceLb?: boolean | undefined;
   /** The URL at which an agent starts. */
   readonly server?: { readonly address: number; readonly port: number } | undefined;
 }
@@ -149,6 +150,7 @@ export function readK3sConfig(machine: Machine, settings: ClusterSettings, isSer
   const entries = entriesOf(machine);
   const asInTheLab = new Map([
     ["node-name", name],
+    ["disable", "servicelb"],
     ["cluster-cidr", cidrText(settings.pods)],
     ["service-cidr", cidrText(settings.services)],
   ]);
@@ -181,6 +183,7 @@ export function readK3sConfig(machine: Machine, settings: ClusterSettings, isSer
     backend: read("flannel-backend", backend),
     flannelExternalIp: read("flannel-external-ip", flag),
     startsEtcd: read("cluster-init", flag),
+    disablesServiceLb: read("disable", ({ value }) => value.split(",").includes("servicelb")),
     server,
   };
 }

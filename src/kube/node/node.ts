@@ -19,6 +19,7 @@ import type { Store } from "../api/store.ts";
 import { sysctlsOf } from "../api/sysctls.ts";
 import { clusterTimer } from "../api/timers.ts";
 import type { Exposure } from "../control/exposure.ts";
+import { hasPortConflict } from "../control/workloads.ts";
 import { IPVS_MODULES, IPVS_SYSCTLS } from "../proxy/ipvs/proxier.ts";
 import type { NftParser } from "../proxy/nftables.ts";
 import { KubeProxy } from "../proxy/proxy.ts";
@@ -38,10 +39,11 @@ import {
 } from "./flannel.ts";
 import { WIREGUARD } from "./flannel-wireguard.ts";
 import { imageOf } from "./image.ts";
-import { isIngressPod, syncServiceLb } from "./ingress-controller.ts";
+import { isIngressPod } from "./ingress-controller.ts";
 import type { K3sConfig } from "./k3s-config.ts";
 import { PolicyFirewall } from "./policy-firewall.ts";
 import { serveProxyMode } from "./proxy-mode.ts";
+import { isServiceLb, syncServiceLb } from "./service-lb.ts";
 import {
   type Assignment,
   copyStates,
@@ -348,7 +350,7 @@ export class KubeNode {
     if (this.knownNetwork === null) return;
     const { leases, policies } = this.knownNetwork.value;
     const { machine, peers } = this;
-    if (this.context.settings.ingress !== undefined) syncServiceLb(this.sandboxes.keys(), this.context.store);
+    syncServiceLb(this.sandboxes.keys(), this.context.store, this.address);
     if (machine.activeUnits.get("flanneld") !== false)
       for (const lease of leases) {
         if (lease.subnet === this.lease.subnet || peers.get(lease.subnet) === lease) continue;
@@ -408,6 +410,14 @@ export class KubeNode {
 
   private startPod(pod: Pod): void {
     if (this.sandboxes.has(pod) || pod.phase === "Succeeded" || pod.phase === "Failed") return;
+    // The lab's DaemonSets bypass the scheduler, which keeps such a pod Pending.
+    if (
+      pod.owner.startsWith("DaemonSet/") &&
+      hasPortConflict(hostPortsOf(pod.spec), [...this.sandboxes.keys()])
+    ) {
+      pod.isCreating = false;
+      return;
+    }
     if (this.lacksVxlan && !pod.spec.hostNetwork) {
       pod.isCreating = true;
       pod.containers = [];
@@ -435,7 +445,8 @@ export class KubeNode {
    */
   private allocate(pod: Pod): number | null {
     const used = new Set([...this.sandboxes.keys()].map(({ address }) => address));
-    const isBuiltIn = isDnsPod(pod) || (this.context.settings.ingress !== undefined && isIngressPod(pod));
+    const isBuiltIn =
+      isDnsPod(pod) || isServiceLb(pod) || (this.context.settings.ingress !== undefined && isIngressPod(pod));
     const count = LAST_POD - FIRST_POD + 1;
     for (let i = 0; i < count; i++) {
       const last = isBuiltIn ? LAST_POD - i : FIRST_POD + ((this.lastPod + 1 - FIRST_POD + i) % count);

@@ -3,28 +3,23 @@
 import type { TextSubstitutes } from "../../engine/core/key-ring.ts";
 import { MIB } from "../../engine/core/snmp.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
-import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
-import { asciiBytes } from "../../host/ascii.ts";
+import { parseIp4 } from "../../engine/wire/address.ts";
 import { asBackground } from "../../host/background.ts";
 import type { CheckResult } from "../../host/container/check-command.ts";
-import { readResponse } from "../../host/http/client.ts";
 import { portGuesses } from "../../host/images/guessed-ports.ts";
 import { callsIn, callText, isLoopback, pagesNeededBy } from "../../host/images/start-script.ts";
 import { type Coroutine, type Process, sleep } from "../../host/process.ts";
 import { SIGNALS } from "../../host/signals.ts";
-import { closeSocket, sendTcp } from "../../host/socket.ts";
-import { connectStream } from "../../host/tls/client.ts";
 import { TlsError } from "../../host/tls/session.ts";
-import { SysError, strerror } from "../../util/errors.ts";
+import { SysError } from "../../util/errors.ts";
 import type { Pod } from "../api/pod.ts";
 import type { ContainerSpec, Probe } from "../api/schema.ts";
+import { errorText, sendProbe } from "./probe-request.ts";
 
 type ProbeKind = "startupProbe" | "readinessProbe" | "livenessProbe";
 
 /** The time in which a server starts to listen. */
 const FIRST_PROBE_NS = 20 * MS;
-/** The CPU time for each part of a response. */
-const READ_NS = 20_000;
 const INDEX = /^\/?(?:index\.html)?(?:\?|$)/;
 /** With these fields, a real container may have further files or variables. The stand-in of nginx has no PID file. */
 const UNKNOWN_STATE = /"(?:postStart|fieldRef|mountPath)":|nginx\.pid/;
@@ -65,44 +60,6 @@ function withoutSecrets(probe: Probe, texts: TextSubstitutes): Probe {
     })),
   };
   return { ...probe, httpGet };
-}
-
-/** Returns why the probe fails, or null. Throws SysError. */
-function* request(
-  process: Process,
-  address: number,
-  port: number,
-  { httpGet, timeoutSeconds }: Probe,
-): Coroutine<string | null> {
-  const timeoutNs = (timeoutSeconds || 1) * SEC;
-  const deadlineNs = process.machine.kernel.sim.now + timeoutNs;
-  const target = `${formatIp4(address)}:${port}`;
-  const tls = httpGet?.scheme === "HTTPS" ? { host: "", verifies: false } : undefined;
-  const sk = yield* connectStream(process, address, port, { timeoutNs, noDelay: true, usesPins: false, tls });
-  try {
-    if (httpGet === undefined) return null;
-    const { path = "", httpHeaders = [] } = httpGet;
-    const defaults = {
-      Host: target,
-      "User-Agent": "kube-probe/1.34",
-      Accept: "*/*",
-      Connection: "close",
-    };
-    const headers = [...Object.entries(defaults), ...httpHeaders.map(({ name, value }) => [name, value])];
-    const lines = new Map(headers.map(([name, value]) => [name.toLowerCase(), `${name}: ${value}\r\n`]));
-    yield* sendTcp(
-      sk,
-      asciiBytes(`GET ${path.replace(/^\/?/, "/")} HTTP/1.1\r\n${[...lines.values()].join("")}\r\n`),
-    );
-    const response = yield* readResponse(
-      { sk, deadlineNs, headNs: READ_NS, readNs: READ_NS, interim: "", pending: "" },
-      false,
-    );
-    if (typeof response === "string") return "no response";
-    return response.status >= 200 && response.status < 400 ? null : `status ${response.status}`;
-  } finally {
-    closeSocket(process, sk);
-  }
 }
 
 export class Prober {
@@ -222,7 +179,7 @@ export class Prober {
     const address = action.host ? parseIp4(action.host.replace(/^localhost$/, "127.0.0.1")) : pod.address;
     if (address === null) return assume(`for the host name ${action.host}`);
     try {
-      const failure = yield* request(process, address, port, probe);
+      const failure = yield* sendProbe(process, address, port, probe);
       if (failure !== null) return `on port ${port}: ${failure}`;
       return hasOnlyIndex && !INDEX.test(action.path ?? "")
         ? assume(`for a path that the real server may lack (${action.path})`)
@@ -230,10 +187,10 @@ export class Prober {
     } catch (error) {
       if (!(error instanceof SysError)) throw error;
       // A stand-in has no TLS, although its real program may.
-      if (error instanceof TlsError) return isStandIn ? null : `on port ${port}: the TLS handshake fails`;
+      if (error instanceof TlsError && isStandIn) return null;
       if (error.code === "ECONNREFUSED" && portGuesses.has(main))
         return assume(`on a port that its image is not known to have (${port})`);
-      return `on port ${port}: ${strerror(error.code).toLowerCase()}`;
+      return `on port ${port}: ${errorText(error)}`;
     }
   }
 }

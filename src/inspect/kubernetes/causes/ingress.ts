@@ -5,7 +5,7 @@ import { parseIp4 } from "../../../engine/wire/address.ts";
 import { labName } from "../../../kube/api/kinds.ts";
 import type { Store } from "../../../kube/api/store.ts";
 import { type IngressRoute, ingressRoutes, refusals, serversOf } from "../../../kube/control/ingress.ts";
-import { isIngressPod, isServiceLb } from "../../../kube/node/ingress-controller.ts";
+import { isIngressPod } from "../../../kube/node/ingress-controller.ts";
 import type { Endpoint, Frontend } from "../../../lab/kubernetes/proxy-rules.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { shortList } from "../../../util/list-text.ts";
@@ -40,7 +40,7 @@ interface IngressPath {
 export function ingressPaths({ built }: ClusterState): IngressPath[] {
   if (!built) return [];
   const { store, pods, services } = built;
-  const controllers = pods.flatMap((pod) => (isIngressPod(pod) && !isServiceLb(pod) && pod.ns) || []);
+  const controllers = pods.flatMap((pod) => (isIngressPod(pod) && pod.ns) || []);
   const routes = groupBy(ingressRoutes(store.list("Ingress")), ({ ingress, backend }) =>
     JSON.stringify([labName(ingress), backend]),
   );

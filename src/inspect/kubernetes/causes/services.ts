@@ -4,7 +4,7 @@ import { NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
 import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
-import { isServiceLb } from "../../../kube/node/ingress-controller.ts";
+import { isServiceLb } from "../../../kube/node/service-lb.ts";
 import { IPVS_DEVICE } from "../../../kube/proxy/ipvs/proxier.ts";
 import { dumpedNetns, dumpOf } from "../../../lab/dumped-netns.ts";
 import { staleReason, staleText } from "../../../lab/kubernetes/node-contact.ts";
