@@ -30,6 +30,7 @@ import {
   callsOf,
   DEFAULT_TUNNEL_MTU,
   directPeers,
+  endpointOf,
   prefixesVia,
   type TunnelLink,
   type TunnelPeer,
@@ -41,15 +42,15 @@ import {
 /** A machine already has a device with the name of a tunnel, or a socket on its port. */
 export class TunnelError extends UsageError {
   readonly path: readonly string[];
-  constructor({ name }: TunnelSpec, { machine, endpoint }: TunnelPeer, { code }: SysError) {
+  constructor({ name, port }: TunnelSpec, { machine, endpoint }: TunnelPeer, { code }: SysError) {
     const isPort = code === "EADDRINUSE";
     super(
       isPort
-        ? `UDP port ${endpoint?.port} is already in use on \`${machine}\`: choose another port`
+        ? `UDP port ${endpoint?.port ?? port} is already in use on \`${machine}\`: choose another port`
         : `\`${machine}\` already has a device \`${name}\`: rename the tunnel`,
       2,
     );
-    this.path = isPort ? ["tunnels", name, "endpoints", machine] : ["tunnels", name];
+    this.path = ["tunnels", name, ...(isPort ? (endpoint ? ["endpoints", machine] : ["port"]) : [])];
   }
 }
 
@@ -184,7 +185,7 @@ export class Tunnels {
       .flatMap((dev) => (dev.ns.kernel.name === machine ? (vxlanOf(dev)?.cfg.dstPort ?? []) : []));
     for (const tunnel of this.specs) {
       const peer = tunnel.peers.find((one) => one.machine === machine);
-      if (peer?.endpoint !== undefined && ports.includes(peer.endpoint.port))
+      if (peer !== undefined && ports.includes(peer.endpoint?.port ?? tunnel.port ?? -1))
         return new TunnelError(tunnel, peer, error);
     }
     return null;
@@ -195,10 +196,11 @@ export class Tunnels {
     for (const tunnel of this.specs)
       for (const { machine, udpPorts = [] } of daemons()) {
         const peer = tunnel.peers.find((one) => one.machine === machine.name);
-        if (peer?.endpoint === undefined || !udpPorts.includes(peer.endpoint.port)) continue;
+        const port = peer?.endpoint?.port ?? tunnel.port;
+        if (peer === undefined || port === undefined || !udpPorts.includes(port)) continue;
         const dev = machine.hostNs.device(tunnel.name);
         const isWireguard = dev?.ops.kind === "wireguard" && dev.isUp;
-        if (tunnel.type === "ipsec" || (isWireguard && wgGet(dev).port === peer.endpoint.port))
+        if (tunnel.type === "ipsec" || (isWireguard && wgGet(dev).port === port))
           return new TunnelError(tunnel, peer, new SysError("EADDRINUSE", tunnel.name));
       }
     return null;
@@ -241,7 +243,7 @@ export class Tunnels {
     return this.specs
       .filter(({ type, keepaliveSec }) => type === "ipsec" || keepaliveSec > 0)
       .flatMap(tunnelLinks)
-      .filter(({ callee }) => callee.endpoint!.port !== 0);
+      .filter(({ endpoint }) => endpoint.port !== 0);
   }
 
   private addDevice(machine: MachineSpec, tunnel: TunnelSpec, own: TunnelPeer): void {
@@ -261,12 +263,16 @@ export class Tunnels {
     const peers = directPeers(tunnel, own).map(
       (peer): WgPeerChange => ({
         publicKey: this.publicKey(peer),
-        endpoint: peer.endpoint,
+        endpoint: endpointOf(tunnel, own, peer),
         allowedIps: prefixesVia(tunnel, own, peer).map(({ addr, prefixLen }) => ({ addr, bits: prefixLen })),
       }),
     );
     const dev = linkAdd(this.namespace(own), { kind: "wireguard", name: tunnel.name });
-    wgSet(dev, { privateKey: this.identities.get(own)!.privateKey, port: own.endpoint?.port, peers });
+    wgSet(dev, {
+      privateKey: this.identities.get(own)!.privateKey,
+      port: own.endpoint?.port ?? tunnel.port,
+      peers,
+    });
     return dev;
   }
 

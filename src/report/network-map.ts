@@ -150,6 +150,7 @@ function segmentOf(name: string, lab: Lab): MapSegment {
   const spec = lab.spec.segments.find((one) => one.name === name);
   const { latencyNs, bitsPerSecond, mtu, loss, jitterNs } = lab.segments.get(name)!.options;
   const properties = [latencyNs < MS ? `${latencyNs / 1000} us` : `${latencyNs / MS} ms`];
+  if (spec?.distances !== undefined) properties.push("other latencies for some pairs");
   if (bitsPerSecond > 0) properties.push(`${bitsPerSecond / 1e6} Mbit/s`);
   properties.push(`MTU ${mtu}`);
   if (jitterNs > 0) properties.push(`jitter ${jitterNs / 1000} us`);

@@ -14,7 +14,7 @@ export function checkTunnels(lab: Lab): Finding[] {
   const links = (lab.spec.tunnels ?? [])
     .flatMap(tunnelLinks)
     // Plain ESP sends nothing before the first command.
-    .filter(({ callee }) => callee.endpoint!.port !== 0)
+    .filter(({ endpoint }) => endpoint.port !== 0)
     .filter(({ caller, callee }) => [caller, callee].every(({ machine }) => lab.machine(machine).isOn))
     .filter(({ tunnel, caller: { machine } }) =>
       attachmentsIn(lab.machine(machine).hostNs).some(
@@ -23,12 +23,12 @@ export function checkTunnels(lab: Lab): Finding[] {
       ),
     );
   if (links.length === 0) return [];
-  const probeOf = ({ tunnel, caller, callee: { endpoint } }: TunnelLink): Probe => ({
+  const probeOf = ({ tunnel, caller, endpoint }: TunnelLink): Probe => ({
     from: lab.machine(caller.machine).hostNs,
-    address: endpoint!.addr,
+    address: endpoint.addr,
     proto: IPPROTO_UDP,
-    port: endpoint!.port,
-    sport: caller.endpoint?.port,
+    port: endpoint.port,
+    sport: caller.endpoint?.port ?? tunnel.port,
     tunnel: tunnel.type === "wireguard" ? tunnel.type : undefined,
   });
   const calls = links.map((link) => callsOf(link).map(probeOf));

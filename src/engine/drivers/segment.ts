@@ -27,6 +27,7 @@ import { PacketList } from "../sched/qdisc.ts";
 import { type EventSink, Lane, NO_OWNER, SEC, type Sim } from "../sim/sim.ts";
 import { ETH_HLEN, ethDstHi, ethDstLo, ethSrcHi, ethSrcLo } from "../wire/ethernet.ts";
 import { Backlog, type Clock } from "./backlog.ts";
+import type { Distances } from "./distances.ts";
 import { Flood } from "./flood.ts";
 import { GRO_GAP_NS, Gro, groRestores } from "./gro.ts";
 import { type NicPort, nicPlug, nicReceive, nicSetCarrier, nicUnplug } from "./nic.ts";
@@ -130,11 +131,16 @@ export abstract class SwitchPort implements EventSink {
   private changes = -1;
   /** Frames in flight to the far end, in order. */
   readonly arrivals: Lane;
+  /** Its machine's place in the segment's `distances`. */
+  place = 0;
+  /** The frames in flight from each place, so that a near sender does not wait for a far one. `arrivals` is the first. */
+  protected readonly lanes: Lane[];
 
   constructor(segment: Segment) {
     this.segment = segment;
     this.txBytes = 0;
     this.arrivals = new Lane(segment.sim, this);
+    this.lanes = [this.arrivals];
     this.departures = new Lane(segment.sim, segment);
   }
 
@@ -150,6 +156,11 @@ export abstract class SwitchPort implements EventSink {
   /** How long a frame for the far end would now wait in the switch, in ns. */
   get rxWaitNs(): number {
     return Math.max(this.rx.freeNs - Math.max(this.rxSentNs, this.segment.sim.now), 0);
+  }
+
+  arrivalsFrom({ place }: SwitchPort): Lane {
+    while (this.lanes.length <= place) this.lanes.push(new Lane(this.segment.sim, this));
+    return this.lanes[place];
   }
 
   /** Delivers an arriving frame, an Skb that may be shared, to the far end. */
@@ -264,7 +275,7 @@ class SegmentPort extends SwitchPort implements NicPort {
   }
 
   private receive(skb: Skb): void {
-    const { dev, gro, arrivals } = this;
+    const { dev, gro } = this;
     const { filter } = this.segment;
     if (filter !== null && !filter.passes(skb, dev)) {
       gro.flush();
@@ -272,7 +283,16 @@ class SegmentPort extends SwitchPort implements NicPort {
     }
     const hasGro = (dev.features & NETIF_F_GRO) !== 0;
     if (!hasGro && gro.held === null) nicReceive(dev, skb);
-    else gro.receive(skb, hasGro && !arrivals.isEmpty && arrivals.headNs - arrivals.sim.now <= GRO_GAP_NS);
+    else gro.receive(skb, hasGro && this.isFollowed());
+  }
+
+  /** Reports whether another frame arrives soon enough for GRO. */
+  private isFollowed(): boolean {
+    for (let i = 0; i < this.lanes.length; i++) {
+      const lane = this.lanes[i];
+      if (!lane.isEmpty && lane.headNs - lane.sim.now <= GRO_GAP_NS) return true;
+    }
+    return false;
   }
 
   release(): void {
@@ -309,6 +329,8 @@ export class Segment implements EventSink {
   readonly ports: SegmentPort[] = [];
   readonly sim: Sim;
   filter: PortFilter | null = null;
+  /** Set it before the first NIC is attached. */
+  distances: Distances | null = null;
   /** Sees each frame that `loss` is about to drop. */
   onRandomLoss: ((skb: Skb) => void) | null = null;
   /** The preset of its gateway, if it stands for a cloud's network. */
@@ -338,6 +360,7 @@ export class Segment implements EventSink {
   /** Connects a NIC to a new port. */
   attach(dev: NetDevice): SegmentPort {
     const port = new SegmentPort(this, dev);
+    port.place = this.distances?.placeOf(dev.ns.kernel.name) ?? 0;
     this.ports.push(port);
     this.addPort(port);
     // Otherwise frames to a rebooted machine would go to its old port until it sends one itself.
@@ -363,6 +386,17 @@ export class Segment implements EventSink {
     const bytes = new Map(this.detachedBytes);
     for (const port of this.ports) addBytes(bytes, port);
     return bytes;
+  }
+
+  /** Returns the longest latency between two of the ports, in ns. */
+  longestLatencyNs(ports: readonly SwitchPort[] = this.ports): number {
+    if (this.distances === null || ports.length < 2) return this.options.latencyNs;
+    return Math.max(...ports.map((a) => Math.max(...ports.map((b) => (a === b ? 0 : this.latencyNs(a, b))))));
+  }
+
+  private latencyNs(from: SwitchPort, to: SwitchPort): number {
+    const { latencyNs } = this.options;
+    return from.place === 0 ? latencyNs : this.distances!.latencyNs(latencyNs, from.place, to.place);
   }
 
   addPort(port: SwitchPort): void {
@@ -509,7 +543,7 @@ export class Segment implements EventSink {
     to.rx.freeNs = Math.max(from.txSentNs, to.rx.freeNs) + busyNs;
     from.txSentNs += busyNs;
     to.rxSentNs = Math.max(to.rxSentNs, from.txSentNs);
-    to.arrivals.push(to.rx.freeNs - this.sim.now + this.options.latencyNs, skb);
+    to.arrivalsFrom(from).push(to.rx.freeNs - this.sim.now + this.latencyNs(from, to), skb);
   }
 
   /** Lets the socket that sent a frame pay for it until the link is free, which holds its program back. */
@@ -566,7 +600,8 @@ export class Segment implements EventSink {
     const doneNs = from.txSentNs;
     const { arrivals } = to;
     const isDelayed = to.rx.freeNs + this.frameNs > doneNs || doneNs + latencyNs < arrivals.lastNs;
-    if (isDelayed || jitterNs > 0 || reorder > 0 || to.cut || skb.trace !== null) return false;
+    if (isDelayed || from.place !== 0 || jitterNs > 0 || reorder > 0 || to.cut || skb.trace !== null)
+      return false;
     to.rx.freeNs = doneNs;
     to.rxSentNs = doneNs;
     arrivals.lastNs = doneNs + latencyNs;
@@ -588,17 +623,18 @@ export class Segment implements EventSink {
     }
     to.rxSentNs = sentNs;
     to.rx.freeNs = freeNs > doneNs ? freeNs : doneNs;
-    let atNs = to.rx.freeNs + options.latencyNs;
+    const latencyNs = this.latencyNs(from, to);
+    let atNs = to.rx.freeNs + latencyNs;
     if (options.jitterNs > 0) atNs += this.prng.below(options.jitterNs + 1);
     if (options.reorder > 0 && this.prng.fraction() < options.reorder) {
       // Delay the frame by one more latency, so that later frames overtake it.
       const { owner } = this.sim;
       this.sim.owner = NO_OWNER;
-      this.sim.schedule(atNs + options.latencyNs, to, skb);
+      this.sim.schedule(atNs + latencyNs, to, skb);
       this.sim.owner = owner;
       return;
     }
-    to.arrivals.push(atNs - this.sim.now, skb);
+    (from.place === 0 ? to.arrivals : to.arrivalsFrom(from)).push(atNs - this.sim.now, skb);
   }
 
   private freeBytes(backlog: Backlog, clock: Clock): number {

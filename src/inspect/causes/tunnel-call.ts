@@ -8,6 +8,7 @@ import { type IpsecEnd, ipsecEndsOf } from "../../lab/ipsec-tunnel.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { contains, namespaceOf } from "../../lab/network/underlay.ts";
 import {
+  callsOf,
   prefixesVia,
   startPorts,
   type TunnelLink,
@@ -34,7 +35,7 @@ function isUnheard(lab: Lab, { tunnel, caller, callee }: TunnelLink): boolean {
 const unheardLinks = (lab: Lab): TunnelLink[] =>
   (lab.spec.tunnels ?? [])
     .flatMap(tunnelLinks)
-    .filter((link) => link.caller.endpoint === undefined && isUnheard(lab, link));
+    .filter((link) => callsOf(link).length === 1 && isUnheard(lab, link));
 
 /** Sends the next keepalives of such IPsec callers now, so that a running capture shows their fate. WireGuard retries by itself. */
 export function repeatLostCalls(lab: Lab): void {
@@ -61,10 +62,10 @@ export function lostCallFault(failure: Failure): Fault | null {
       prefixesVia(tunnel, callee, caller).some((prefix) => contains(prefix, wire.daddr)),
   );
   if (link === undefined) return null;
-  const { tunnel, caller, callee } = link;
+  const { tunnel, caller } = link;
   // WireGuard's own detector proposes the missing keepalives.
   if (tunnel.type === "wireguard" && tunnel.keepaliveSec === 0) return null;
-  const { addr, port } = callee.endpoint!;
+  const { addr, port } = link.endpoint;
   const message = `${tunnel.name} on ${machine} has no endpoint for ${caller.machine}, and no call of ${caller.machine} has arrived at ${formatIpPort(addr, port)}`;
   const root = failure.underlayFault(caller.machine, addr, port);
   if (root === null)

@@ -31,6 +31,7 @@ import { address6In, gateway6Of, ipv6Switch, subnet6Of, subnetText } from "./ipv
 import { importedMachine, isDeviceName } from "./machine-import.ts";
 import { withGateway } from "./machine-nat.ts";
 import type { PromptNames } from "./prompt-machine.ts";
+import { distancesOf } from "./segment-rtt.ts";
 import { deviceNameProblem, tunnelSpecs } from "./tunnel-check.ts";
 
 /** The keys of a machine. Any other key names a segment. */
@@ -88,7 +89,12 @@ export function labSpec(
   const encryptionNs = encryptionCost(data, root);
   return {
     seed: seed ?? data.seed ?? 1,
-    segments,
+    segments: segments.map((one) => {
+      const { rtt } = data.segments[one.name];
+      return rtt
+        ? { ...one, distances: distancesOf(rtt, one, plain, root.at("segments", one.name, "rtt")) }
+        : one;
+    }),
     machines,
     tunnels,
     orchestrators,

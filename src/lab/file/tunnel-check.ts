@@ -46,7 +46,6 @@ export function tunnelSpecs(
   machines: readonly MachineSpec[],
   root: YamlPlace,
 ): TunnelSpec[] {
-  const names = machines.map(({ name }) => name);
   const subnets = new Map<string, (Subnet & { readonly name: string })[]>(
     machines.map(({ name, nics }) => [
       name,
@@ -59,7 +58,7 @@ export function tunnelSpecs(
   );
   let links = 0;
   const specs = Object.entries(tunnels).map(([name, keys]) => {
-    const tunnel = tunnelSpec(name, keys, names, root);
+    const tunnel = tunnelSpec(name, keys, machines, root);
     for (const { machine } of tunnel.peers) {
       const other = subnets.get(machine)!.find((subnet) => overlap(subnet, tunnel));
       if (other !== undefined)
@@ -88,12 +87,13 @@ const overlap = (a: Subnet, b: Subnet): boolean => contains(a, b.network) || con
 function tunnelSpec(
   name: string,
   keys: TunnelKeys,
-  machines: readonly string[],
+  specs: readonly MachineSpec[],
   root: YamlPlace,
 ): TunnelSpec {
   const place = root.at("tunnels", name);
   const problem = deviceNameProblem(name);
   if (problem !== null) throw place.keyError(`invalid tunnel name \`${name}\`: ${problem}`);
+  const machines = specs.map((one) => one.name);
   const members = Object.keys(keys.peers);
   const unknown = members.find((machine) => !machines.includes(machine));
   if (unknown !== undefined)
@@ -106,6 +106,15 @@ function tunnelSpec(
     throw place.at("mtu").error(`IPv6 needs an MTU of at least ${IPV6_MIN_MTU}`);
   const endpoints = endpointsOf(keys, subnet, place.at("endpoints"));
   const routes = parseRoutes(keys.routes ?? {}, members, subnet.network, place.at("routes"));
+  const stray = (["port", "one-way"] as const).find((key) => keys.type === "ipsec" && key in keys);
+  if (stray !== undefined) throw place.at(stray).keyError(`\`${stray}\` needs \`type: wireguard\``);
+  const localOf = (machine: string, port: number): TunnelPeer["local"] =>
+    new Map(
+      specs[machines.indexOf(machine)].nics.flatMap(({ segment, address, address6 }) => {
+        const addr = address || address6;
+        return addr ? [[segment, { addr, port: endpoints.get(machine)?.port ?? port }]] : [];
+      }),
+    );
   const tunnel: TunnelSpec = {
     name,
     type: keys.type,
@@ -115,10 +124,13 @@ function tunnelSpec(
       machine,
       address: addresses[i],
       endpoint: endpoints.get(machine),
+      ...(keys.port !== undefined && { local: localOf(machine, keys.port)! }),
       routes: routes.get(machine) ?? [],
     })),
     mtu: keys.mtu ?? DEFAULT_TUNNEL_MTU,
     keepaliveSec: keepaliveOf(keys.keepalive, place.at("keepalive")),
+    port: keys.port,
+    isOneWay: keys["one-way"],
   };
   if (tunnel.type === "ipsec") checkIpsec(tunnel, root);
   if (tunnel.isByPolicy) checkPolicies(tunnel, root);

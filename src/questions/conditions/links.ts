@@ -81,6 +81,8 @@ export function queueKindsAt(devices: readonly NetDevice[]): string[] {
 export interface Link {
   readonly devices: readonly NetDevice[];
   readonly condition: LinkCondition;
+  /** Present for a segment whose latency depends on the pair of machines. */
+  readonly uneven?: Segment;
 }
 
 /** Returns all segments, and then all qdiscs, as they are now. */
@@ -88,6 +90,7 @@ export const linksOf = (lab: Lab): Link[] => [
   ...[...lab.segments.values()].map((segment) => ({
     devices: segment.ports.map(({ dev }) => dev),
     condition: segmentCondition(segment),
+    ...(segment.distances !== null && { uneven: segment }),
   })),
   ...lab.devices().flatMap((dev) =>
     qdiscsOf(dev).map((qdisc) => ({
@@ -99,7 +102,11 @@ export const linksOf = (lab: Lab): Link[] => [
 
 /** Returns the conditions of the links that some of the interfaces use. */
 export const linksAt = (links: readonly Link[], used: ReadonlySet<NetDevice>): LinkCondition[] =>
-  links.flatMap(({ devices, condition }) => (devices.some((dev) => used.has(dev)) ? condition : []));
+  links.flatMap(({ devices, condition, uneven }) => {
+    if (!devices.some((dev) => used.has(dev))) return [];
+    const latencyNs = uneven?.longestLatencyNs(uneven.ports.filter(({ dev }) => used.has(dev)));
+    return latencyNs === undefined ? condition : { ...condition, latencyMs: latencyNs / MS };
+  });
 
 /** Reports whether the seed decides what a link does to a packet. */
 export const isRandom = ({ loss, jitterMs, reorder }: LinkCondition): boolean =>

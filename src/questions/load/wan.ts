@@ -6,7 +6,8 @@ import { MS } from "../../engine/sim/sim.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { WanBytes } from "./types.ts";
 
-const isWan = ({ options }: Segment): boolean => options.latencyNs >= MS;
+const isWan = (segment: Segment): boolean =>
+  segment.options.latencyNs >= MS || segment.longestLatencyNs() >= MS;
 
 /** Reports whether two namespaces are on different machines that share no faster segment. */
 export function crosses({ spec, segments }: Lab, a: NetNs, b: NetNs): boolean {

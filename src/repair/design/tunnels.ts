@@ -22,10 +22,10 @@ import { pingSteps } from "../shell/wg-quick.ts";
 /** Returns the flow that starts a session; none if the caller knows no endpoint that would outlast a restart. */
 function callOf(lab: Lab, { wg, endpoint: { addr, port } }: WgPeer, callee: WgDevice): Flow[] {
   const [from, to] = [machineOf(wg), machineOf(callee)];
-  const declared = lab.spec.tunnels
-    ?.find(({ name }) => name === callee.dev.name)
-    ?.peers.find(({ machine }) => machine === to);
-  if (addr === 0 || isIp6(addr) || (declared !== undefined && declared.endpoint === undefined)) return [];
+  const tunnel = lab.spec.tunnels?.find(({ name }) => name === callee.dev.name);
+  const declared = tunnel?.peers.find(({ machine }) => machine === to);
+  const hasRandomPort = declared !== undefined && (declared.endpoint ?? tunnel!.port) === undefined;
+  if (addr === 0 || isIp6(addr) || hasRandomPort) return [];
   const flow = { from, to, address: addr, protocol: "udp", port, use: "WireGuard" } as const;
   return [{ ...flow, isEitherWay: true }];
 }

@@ -63,6 +63,7 @@ const SEGMENT: Descriptions = {
   bandwidth: ["rate", "`1Gbit`", "The rate of each link."],
   mtu: ["68 to 9216", "1500", "The MTU of the segment and its NICs."],
   loss: ["percentage", "0", "The probability that a frame is lost."],
+  rtt: ["map", "None", "The [round trips](#distances) of pairs that differ from `latency`."],
   reorder: ["percentage", "0", "The probability that a frame is delayed by another `latency`."],
   queue: [
     "size",
@@ -125,6 +126,16 @@ const TUNNEL: Descriptions = {
     "68 to 65535",
     "1420",
     "The MTU of the devices. WireGuard adds 60 bytes, ESP up to 57, and ESP in UDP up to 65.",
+  ],
+  port: [
+    "port",
+    "Random",
+    "The WireGuard port of peers without an endpoint. With it, peers on one segment call each other there.",
+  ],
+  "one-way": [
+    "boolean",
+    "`false`",
+    "Of two WireGuard peers that could call each other, only the later one gets an endpoint for the other.",
   ],
   keepalive: ["duration or `off`", "`25s`", "The interval of the keepalives to each endpoint."],
   select: [
