@@ -9,6 +9,26 @@ import type { Doubt } from "../lab/verdict.ts";
 import { groupBy } from "../util/group-by.ts";
 import { sh } from "./plan.ts";
 
+export type CallEntry = NonNullable<Topology["calls"]>[number];
+
+/** A service of a stack, or the pods of one owner, as a capture can recognize them. */
+export interface Workload {
+  /** As in `from` of `calls`. */
+  readonly name: string;
+  readonly kind: "program" | "proxy" | "database";
+  /** The names under which the entries of `calls` reach it. */
+  readonly hosts: readonly string[];
+  /** For each of its TCP ports, the `HOST:PORT` that leads there. */
+  readonly ports: ReadonlyMap<number, string>;
+  /** The ports of the nodes that lead to it. */
+  readonly published: readonly number[];
+  /** The other workloads that can resolve its name. */
+  readonly peers: readonly string[];
+}
+
+export const workloadKind = (isProxy: boolean, image: ImageSpec | null): Workload["kind"] =>
+  isProxy ? "proxy" : hasFixedPorts(image) ? "database" : "program";
+
 export interface Remarks {
   readonly warnings: string[];
   readonly doubts: Doubt[];
@@ -104,7 +124,7 @@ export function strayLoopbackCalls(
 export const callsKey = <Call extends ListedCall>(
   calls: readonly Call[],
   imageOf: (call: Call) => ImageSpec | null,
-): NonNullable<Topology["calls"]> =>
+): CallEntry[] =>
   calls.map((call) => ({
     from: call.from,
     to: `${callText(call)}${call.protocol === "udp" && call.port !== null ? "/udp" : ""}`,

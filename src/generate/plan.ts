@@ -6,6 +6,7 @@ import type { Topology } from "../lab/file/topology.ts";
 import type { Doubt } from "../lab/verdict.ts";
 import { quotedWord } from "../userland/shell/runtime/tracing.ts";
 import { FileError } from "../util/file-error.ts";
+import type { Workload } from "./calls.ts";
 import type { Design } from "./sites/clusters.ts";
 
 export interface Step {
@@ -69,6 +70,7 @@ export interface Request {
 export interface LabPlan {
   readonly network: Network;
   readonly settings: Pick<Topology, "profile" | "kubernetes" | "images" | "calls">;
+  readonly workloads: readonly Workload[];
   /** On sites: each service, and the nodes that may run it. */
   readonly placed?: ReadonlyMap<string, readonly string[]> | undefined;
   /** Sentences about the assumptions that no section states. */

@@ -23,6 +23,7 @@ import { wrap } from "../../util/wrap.ts";
 import { OK } from "../failure.ts";
 import { createFile, labReaders, readProjectFile, readStdin, readText, STDIN } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { splitCaptures, withCaptures } from "./captures.ts";
 import { createLabFromDumps } from "./from-dumps.ts";
 import { hasRecordings } from "./recordings.ts";
 
@@ -86,7 +87,8 @@ export function createLabFrom(
   unfiltered = false,
   sites?: SitesOptions,
 ): number {
-  const { path, text, overrides } = readSources(from, terminal);
+  const { captures, others } = splitCaptures(from);
+  const { path, text, overrides } = readSources(others, terminal);
   const isStack = text !== null && [{ text }, ...overrides].some((one) => isStackText(one.text));
   if (sites !== undefined && (!isStack || sites.cluster !== "swarm"))
     throw new UsageError("--site with --from needs a stack file, and builds only a swarm", 2);
@@ -96,7 +98,7 @@ export function createLabFrom(
     const name = relative(directory, realpathSync(other));
     return name.split(sep)[0] === ".." || isAbsolute(name) ? null : name.replaceAll(sep, "/") || ".";
   };
-  if (text === null && hasRecordings(path))
+  if (text === null && captures.length === 0 && hasRecordings(path))
     return createLabFromDumps(file, path, directory, terminal, { unfiltered });
   if (unfiltered) throw new FileError(`${path}: --unfiltered needs a directory of dumps and captures`);
   const input = {
@@ -108,11 +110,12 @@ export function createLabFrom(
     readText: readProjectFile,
     sites: sites && designOf(sites),
   };
-  const plan = firstResult(READERS, (read) => read(input));
-  if (plan === null)
+  const declared = firstResult(READERS, (read) => read(input));
+  if (declared === null)
     throw new FileError(
       `${path}: expected one stack file with \`services\`, a file or directory of Kubernetes manifests, or a directory of node dumps`,
     );
+  const { plan, figures } = withCaptures(declared, captures);
   const assumptions = [
     ...new Set(plan.assumptions),
     ...(plan.settings.calls?.length ? [CALLS_ASSUMPTION] : []),
@@ -132,6 +135,7 @@ export function createLabFrom(
     `Created ${file}. Check its assumptions.\nTo send its requests, and to list the exposed ports:\n\n  npx meshwire run ${userWord(file)}\n  npx meshwire reach ${userWord(file)} --from client\n`,
   );
   if (plan.placed !== undefined) terminal.out(placementText(plan.placed, plan.network));
+  terminal.out(figures);
   for (const note of warnings) terminal.out(`\n${wrap(oneLine(note), "")}\n`);
   if (doubts.length > 0) terminal.out(`\n${formatCaveats(doubts)}`);
   return OK;

@@ -16,7 +16,7 @@ export interface Recordings {
   readonly sources: readonly Source[];
 }
 
-const isCapture = (path: string): boolean => /\.p?cap(?:ng)?\d*(?:\.gz)?$/i.test(path);
+export const isCapture = (path: string): boolean => /\.p?cap(?:ng)?\d*(?:\.gz)?$/i.test(path);
 
 /** Lists the files of a directory and of its subdirectories `dumps` and `captures`. */
 function filesIn(directory: string, isNested = false): string[] {

@@ -12,11 +12,20 @@ import { type DeclaredCall, declaredCalls, distinctCalls } from "../../lab/decla
 import { hasFixedPorts } from "../../lab/declared/listeners.ts";
 import type { ListedCall } from "../../lab/lab.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { clientCommand, commandEnd, isInternalName, noteUnserved, strayLoopbackCalls } from "../calls.ts";
+import {
+  clientCommand,
+  commandEnd,
+  isInternalName,
+  noteUnserved,
+  strayLoopbackCalls,
+  type Workload,
+  workloadKind,
+} from "../calls.ts";
 import { type Section, sh } from "../plan.ts";
 import { type Application, argvOf, type Template, titleOf } from "./application.ts";
 import { mountedFiles } from "./builds.ts";
 import { kubectl } from "./entrances.ts";
+import { isProxy } from "./images.ts";
 
 interface ContainerCall extends DeclaredCall {
   /** It comes from `envFrom`, which gives a container all entries of a ConfigMap or Secret. */
@@ -209,6 +218,37 @@ export function keepsRunning({
 }: Template): boolean {
   const isServer = builtInImage(image)?.tcp.length !== 0;
   return Boolean(ports?.length) || (isServer && !/(?:^|\/)(?:ba|a)?sh$/.test((command ?? args)?.[0] ?? ""));
+}
+
+export function workloadsOf(app: Application, calls: readonly PodCall[]): Workload[] {
+  const running = app.templates.filter((pod) => !isStopped(pod) && keepsRunning(pod));
+  return running.map((pod) => {
+    const { owner, spec } = pod;
+    const services = app.store.list("Service").filter((one) => app.selectedBy(one).includes(pod));
+    const own = spec.containers.flatMap(({ ports = [] }) => ports);
+    const offered = services.flatMap(({ metadata: { name }, spec: { ports = [], clusterIP } }) =>
+      ports.map(({ port, targetPort, nodePort }) => {
+        const target =
+          own.find((one) => one.name && one.name === targetPort)?.containerPort ??
+          (Number(targetPort) || port);
+        return { port, target, nodePort, to: `${name}:${clusterIP === "None" ? target : port}` };
+      }),
+    );
+    const hasProxy = spec.containers.every((one) => isProxy(app, one));
+    return {
+      name: labName(owner),
+      kind: workloadKind(hasProxy, builtInImage(spec.containers[0].image)),
+      hosts: calls.flatMap((call) => (services.includes(app.resolve(call.pod, call.host)!) ? call.host : [])),
+      ports: new Map(offered.flatMap(({ port, target, to }) => [[port, to] as const, [target, to] as const])),
+      published: [
+        ...offered.flatMap(({ nodePort }) => nodePort || []),
+        ...own.flatMap(({ hostPort }) => hostPort || []),
+      ],
+      peers: running.flatMap((one) =>
+        one !== pod && one.owner.metadata.namespace === owner.metadata.namespace ? labName(one.owner) : [],
+      ),
+    };
+  });
 }
 
 const execLine = (call: PodCall): string => {

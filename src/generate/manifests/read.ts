@@ -15,7 +15,7 @@ import { lanNetwork } from "../lan.ts";
 import { type Input, type LabPlan, type Section, sh } from "../plan.ts";
 import { Application, titleOf } from "./application.ts";
 import { proxyStandIns, readBuilds } from "./builds.ts";
-import { callSections, keepsRunning, podCalls } from "./calls.ts";
+import { callSections, keepsRunning, podCalls, workloadsOf } from "./calls.ts";
 import { addressRanges, placeNodes } from "./cluster.ts";
 import { doubtCopies } from "./copies.ts";
 import { Entrances, kubectl } from "./entrances.ts";
@@ -182,6 +182,7 @@ export function readManifests(input: Input): LabPlan | null {
       ...(Object.keys(images).length > 0 && { images }),
       calls: callsKey(listed, ({ pod }) => builtInImage(pod.spec.containers[0].image)),
     },
+    workloads: workloadsOf(app, listed),
     warnings: app.warnings,
     ownStatuses: [...app.built.values()].flatMap(({ proxy }) => proxy?.statuses ?? []),
     assumptions: [...assumptions],

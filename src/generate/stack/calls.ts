@@ -1,16 +1,25 @@
 /** Plans the calls between the services of a stack. */
 
 import { proxyIn } from "../../host/images/image-spec.ts";
-import { builtInImage } from "../../host/images/images.ts";
+import { builtInImage, repositoryOf } from "../../host/images/images.ts";
 import { awaitedIn, callText, isLoopback } from "../../host/images/start-script.ts";
 import { type DeclaredCall, declaredCalls, distinctCalls } from "../../lab/declared/calls.ts";
 import { hasFixedPorts, type Listening, listening } from "../../lab/declared/listeners.ts";
+import type { ImageTopology } from "../../lab/file/topology.ts";
 import type { ListedCall } from "../../lab/lab.ts";
 import { networkNames } from "../../userland/docker/stack/convert.ts";
 import { dictOf, textsOf } from "../../userland/docker/stack/normalise.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { imageStart } from "../build/start.ts";
-import { clientCommand, commandEnd, isInternalName, noteUnserved, strayLoopbackCalls } from "../calls.ts";
+import {
+  clientCommand,
+  commandEnd,
+  isInternalName,
+  noteUnserved,
+  strayLoopbackCalls,
+  type Workload,
+  workloadKind,
+} from "../calls.ts";
 import { runsOwnProgram } from "../images.ts";
 import { type Section, sh } from "../plan.ts";
 import { checkCalls, checkLineOf } from "./health.ts";
@@ -210,6 +219,30 @@ export function serviceCalls(draft: Draft): ServiceCall[] {
         });
       }
   return distinctCalls(distinctCalls(made).map((call) => withPort(call, draft)));
+}
+
+/** `images` are the lab's declarations, which have the ports of the stand-ins. */
+export function workloadsOf(
+  { stack, name }: Draft,
+  calls: readonly ServiceCall[],
+  images: Record<string, ImageTopology>,
+): Workload[] {
+  const running = stack.services.filter((one) => !isStopped(one));
+  const declared = new Map(Object.entries(images));
+  return running.map((service) => {
+    const { keys, image, proxy, replacedProxy, ports } = service;
+    const tcp = declared.get(repositoryOf(String(keys.image)))?.http ?? image?.tcp ?? [];
+    return {
+      name: `${name}_${service.name}`,
+      kind: workloadKind((proxy ?? replacedProxy) !== undefined, image),
+      hosts: [service.name, ...calls.flatMap(({ server, host }) => (server === service ? host : []))],
+      ports: new Map([tcp, offeredPorts(service)].flat().map((port) => [port, `${service.name}:${port}`])),
+      published: ports.flatMap(({ publishedPort }) => publishedPort || []),
+      peers: running.flatMap((one) =>
+        one !== service && sharesNetwork(stack, one, service) ? `${name}_${one.name}` : [],
+      ),
+    };
+  });
 }
 
 const IN_TASKS = `from() { for id in $(docker ps -qf "label=com.docker.swarm.service.name=$1"); \\

@@ -20,7 +20,7 @@ import { type Input, type LabPlan, type Section, sh } from "../plan.ts";
 import { CLUSTERS, type Design } from "../sites/clusters.ts";
 import { sitesNetwork } from "../sites/lab-text.ts";
 import { withBuilds } from "./builds.ts";
-import { callSections, callsOf, type ServiceCall, serviceCalls } from "./calls.ts";
+import { callSections, callsOf, type ServiceCall, serviceCalls, workloadsOf } from "./calls.ts";
 import { addFiles, copyDoubt, losesStart } from "./copies.ts";
 import { addDeployment } from "./deployment.ts";
 import { hasCheck, testOf } from "./health.ts";
@@ -200,6 +200,7 @@ function planStack(input: Input, stack: Stack): LabPlan {
       images,
       calls: [...callsKey(calls, ({ caller }) => caller.image), ...callsKey(draft.unlinked, () => null)],
     },
+    workloads: workloadsOf(draft, calls, images),
     requests,
     hasTraefik: services.some(({ proxy }) => proxy === "traefik"),
     inside: callSections(calls, draft),

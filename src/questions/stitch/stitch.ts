@@ -3,7 +3,7 @@
 import type { Doubt } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { Clocks } from "./clocks.ts";
-import { connectionsOf } from "./connections.ts";
+import { type Connection, connectionsOf } from "./connections.ts";
 import { findCulprits } from "./culprit.ts";
 import { decodeFiles } from "./decode.ts";
 import { judgeExperience } from "./experience.ts";
@@ -78,6 +78,15 @@ function joinFrames(frames: Frames): { paths: number[][]; clocks: Clocks; order:
   return { paths, clocks, order };
 }
 
+/** Joins the frames into packets, and those into connections. It judges nothing. */
+export function trackConnections(frames: Frames): { tracked: Connection[]; clocks: Clocks; order: HopOrder } {
+  const { paths, clocks, order } = joinFrames(frames);
+  const tracked = connectionsOf(frames, paths);
+  for (const one of tracked)
+    if (frames.kind[one.packets[0].first] === SEGMENT) readSegments(frames, one, order);
+  return { tracked, clocks, order };
+}
+
 /** Throws CaptureError for a damaged file, and UsageError for other bad input. */
 export function stitch(
   files: readonly Source[],
@@ -86,10 +95,7 @@ export function stitch(
   const sources = joinRotated(files);
   checkSources(sources);
   const frames = decodeFiles(sources, filter);
-  const { paths, clocks, order } = joinFrames(frames);
-  const tracked = connectionsOf(frames, paths);
-  for (const one of tracked)
-    if (frames.kind[one.packets[0].first] === SEGMENT) readSegments(frames, one, order);
+  const { tracked, clocks, order } = trackConnections(frames);
   const routes = new Routes(frames, tracked, unfiltered);
   const shortfalls = findLosses(frames, routes, tracked);
   const all = tracked.map((connection) => new Exchange(frames, routes, connection));
