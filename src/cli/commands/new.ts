@@ -53,7 +53,7 @@ export function addNew(program: Command, context: CommandContext): void {
     .addOption(
       listOption(
         "--from <path>",
-        "a stack file (repeat it to merge several), a file or directory of Kubernetes manifests, or a directory of dumps (NAME.dump) and captures (NAME.pcap); - for standard input",
+        "a stack file (repeat it to merge several), a file or directory of Kubernetes manifests, beside them a capture that measures their calls, or a directory of dumps (NAME.dump) and captures (NAME.pcap); - for standard input",
       ).conflicts("template"),
     )
     .option("--unfiltered", "with --from: declare that tcpdump ran without a filter");
