@@ -12,7 +12,7 @@ const OPTION_GROUPS = {
   "Main options:": ["--from", "--to", "--set", "--report", "--json", "--verbose"],
   "The requests:": ["--rate", "--duration", "--timeout", "--keep-alive", "--host", "--insecure"],
   "Failures:": ["--at", "--each-failure", "--for", "--together", "--sites", "--site"],
-  "Assertions:": ["--max-outage", "--max-failed", "--max-p99", "--allow-service"],
+  "Assertions:": ["--max-outage", "--max-failed", "--max-p95", "--max-p99", "--allow-service"],
   "Captures:": ["--captures", "--capture-format", "--capture-filter", "--snaplen"],
 };
 

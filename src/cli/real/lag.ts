@@ -22,13 +22,18 @@ export function runLagDoubt(results: readonly CommandResult[], lagMs: number): D
 }
 
 type Limits = Pick<LoadPlan, "rate" | "timeoutNs" | "maxOutageNs" | "maxFailed"> &
-  Partial<Pick<LoadPlan, "maxP99Ns">>;
-type Figures = Pick<LoadResult, "outages" | "failed" | "p99">;
+  Partial<Pick<LoadPlan, "maxP95Ns" | "maxP99Ns">>;
+type Figures = Pick<LoadResult, "outages" | "failed" | "p95" | "p99">;
 
 /** Lag can move each end of an outage, and a long one can cause or hide an outage. */
-export function lagCouldDecide({ outages, failed, p99 }: Figures, limits: Limits, lagMs: number): boolean {
-  const { rate, timeoutNs, maxOutageNs, maxFailed, maxP99Ns } = limits;
+export function lagCouldDecide(
+  { outages, failed, p95, p99 }: Figures,
+  limits: Limits,
+  lagMs: number,
+): boolean {
+  const { rate, timeoutNs, maxOutageNs, maxFailed, maxP95Ns, maxP99Ns } = limits;
   const errorMs = 2 * lagMs;
+  if (p95?.ms != null && Math.abs(p95.ms - maxP95Ns! / MS) < errorMs) return true;
   if (p99?.ms != null && Math.abs(p99.ms - maxP99Ns! / MS) < errorMs) return true;
   const count = Math.max(outages.length, errorMs * MS >= timeoutNs ? 1 : 0);
   if (count === 0) return false;

@@ -1,7 +1,7 @@
 /** Estimates from the variation within one run how far chance could move its figures. The intervals aim at 95%. */
 
 import { MS } from "../../engine/sim/sim.ts";
-import { countInterval, Z_95 } from "../../util/count-interval.ts";
+import { countInterval, percentileInterval, Z_95 } from "../../util/count-interval.ts";
 import { numberText } from "../../util/number-text.ts";
 import { sum } from "../../util/sum.ts";
 import type { Recording } from "../account/watch.ts";
@@ -63,14 +63,6 @@ const byThirds = (requests: readonly RequestOutcome[], rank: number): number[] =
   partsOf(requests, 3).flatMap((third) => percentileOf(sortedTimesMs(third), rank) ?? []);
 
 const spanOf = (values: readonly number[]): Interval => [Math.min(...values), Math.max(...values)];
-
-function percentileInterval(sorted: readonly number[], rank: number): Interval {
-  const margin = Z_95 * Math.sqrt((rank * (100 - rank)) / sorted.length);
-  return [
-    percentileOf(sorted, rank - margin) ?? sorted[0],
-    percentileOf(sorted, rank + margin) ?? sorted.at(-1)!,
-  ];
-}
 
 /**
  * Returns the intervals of the figures of requests, from their order statistics. Those assume independent requests, but

@@ -1,4 +1,4 @@
-/** Judges the figures of a load by `maxOutage`, `maxFailed` and `maxP99`. */
+/** Judges the figures of a load by `maxOutage`, `maxFailed`, `maxP95` and `maxP99`. */
 
 import type { UnknownReaction } from "../../check/orchestrator.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
@@ -9,7 +9,7 @@ import { plural } from "../../util/plural.ts";
 import { linksOf } from "../conditions/links.ts";
 import { endsTooSoon, mayLastUntil } from "./chance.ts";
 import { labDoubts } from "./lab-doubts.ts";
-import { judgeP99 } from "./latency-limit.ts";
+import { judgePercentile } from "./latency-limit.ts";
 import { hasAssertion, type LoadPlan, serverText } from "./plan.ts";
 import type { Schedule } from "./schedule.ts";
 import { type Figures, failedOf } from "./tally.ts";
@@ -124,13 +124,11 @@ export function judgeLoad(
   doubts.push(...uncovered, ...(outages.some(lacksOnlyPorts) ? [OWN_PORTS] : []));
   if (unknown !== null) doubts.push(unknown.doubt);
   const links = linksOf(lab).map(({ condition }) => condition);
-  const { violations, doubts: ofChance } = judgeP99(
-    plan,
-    figures,
-    failedOf(outages) - failedOf(certain),
-    links,
+  const latencies = ([95, 99] as const).map((rank) =>
+    judgePercentile(rank, plan, figures, failedOf(outages) - failedOf(certain), links),
   );
-  doubts.push(...ofChance);
+  const violations = latencies.flatMap((one) => one.violations);
+  doubts.push(...latencies.flatMap((one) => one.doubts));
   const lost = unproven.length === 0 ? (figures.lostAtRandom ?? 0) : 0;
   if (maxFailed !== undefined && failedOf(certain) + lost > maxFailed)
     violations.push(`${plural(failed, "request")} failed, and the limit is ${maxFailed}`);

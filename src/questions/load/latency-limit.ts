@@ -1,4 +1,4 @@
-/** Judges the 99th percentile of a load by `maxP99`. A failed request is slower than any limit. */
+/** Judges the percentiles of a load by `maxP95` and `maxP99`. A failed request is slower than any limit. */
 
 import { MS } from "../../engine/sim/sim.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
@@ -10,13 +10,11 @@ import type { LinkCondition } from "../conditions/types.ts";
 import type { LoadPlan } from "./plan.ts";
 import type { Figures } from "./tally.ts";
 
-/** The fraction of the requests that may be slower than p99. */
-const SLOW_FRACTION = 0.01;
-
-/** Reports whether another seed could put p99 on the other side of the limit. */
+/** Reports whether another seed could put a percentile on the other side of the limit. `allowed` requests may be slow. */
 function chanceCouldDecide(
   slow: number,
   sent: number,
+  allowed: number,
   plan: LoadPlan,
   links: readonly LinkCondition[],
 ): boolean {
@@ -24,28 +22,30 @@ function chanceCouldDecide(
   const meetsChance =
     slow === 0 ? links.some(({ loss }) => loss > 0) : links.some(isRandom) || plan.commands.length === 0;
   const [low, high] = countInterval(slow);
-  return meetsChance && slow < sent && low <= SLOW_FRACTION * sent && SLOW_FRACTION * sent < high;
+  return meetsChance && slow < sent && low <= allowed && allowed < high;
 }
 
 /** `unproven` is the number of failed requests that a real system might have answered. */
-export function judgeP99(
+export function judgePercentile(
+  rank: 95 | 99,
   plan: LoadPlan,
-  { sent, failed, p99 }: Figures,
+  { sent, failed, [`p${rank}` as const]: measured }: Figures,
   unproven: number,
   links: readonly LinkCondition[],
 ): { violations: string[]; doubts: Doubt[] } {
-  if (p99 === undefined) return { violations: [], doubts: [] };
-  const limit = `${numberText(plan.maxP99Ns! / MS)} ms`;
-  const slow = p99.slowRequests - unproven;
-  if (chanceCouldDecide(slow, sent, plan, links)) {
-    const what = `${slow} of ${plural(sent, "request")} failed or took over ${limit}, so chance could put p99 on either side of that limit`;
+  if (measured === undefined) return { violations: [], doubts: [] };
+  const limit = `${numberText(plan[`maxP${rank}Ns`]! / MS)} ms`;
+  const slow = measured.slowRequests - unproven;
+  const allowed = (sent * (100 - rank)) / 100;
+  if (chanceCouldDecide(slow, sent, allowed, plan, links)) {
+    const what = `${slow} of ${plural(sent, "request")} failed or took over ${limit}, so chance could put p${rank} on either side of that limit`;
     return {
       violations: [],
       doubts: [skipped(what, "send more requests, with a higher rate or a longer duration")],
     };
   }
-  if (slow <= SLOW_FRACTION * sent) return { violations: [], doubts: [] };
-  const figure = p99.ms === null ? "is a failed request" : `is ${numberText(p99.ms)} ms`;
+  if (slow <= allowed) return { violations: [], doubts: [] };
+  const figure = measured.ms === null ? "is a failed request" : `is ${numberText(measured.ms)} ms`;
   const counted = failed === 0 ? "" : ` (${failed} of ${sent} failed)`;
-  return { violations: [`p99 ${figure}${counted}, and the limit is ${limit}`], doubts: [] };
+  return { violations: [`p${rank} ${figure}${counted}, and the limit is ${limit}`], doubts: [] };
 }

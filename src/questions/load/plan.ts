@@ -77,11 +77,12 @@ export interface LoadPlan {
   readonly commands: readonly TimedCommand[];
   readonly maxOutageNs: number | undefined;
   readonly maxFailed: number | undefined;
+  readonly maxP95Ns: number | undefined;
   readonly maxP99Ns: number | undefined;
 }
 
-export const hasAssertion = ({ maxOutageNs, maxFailed, maxP99Ns }: LoadPlan): boolean =>
-  (maxOutageNs ?? maxFailed ?? maxP99Ns) !== undefined;
+export const hasAssertion = ({ maxOutageNs, maxFailed, maxP95Ns, maxP99Ns }: LoadPlan): boolean =>
+  (maxOutageNs ?? maxFailed ?? maxP95Ns ?? maxP99Ns) !== undefined;
 
 /** Returns the time at which a request starts. */
 export const startNsOf = (request: number, rate: number): number => Math.round((request * SEC) / rate);
@@ -140,6 +141,14 @@ export function checkMachine({ machines }: LabSpec, machine: string, name: strin
     throw badArgument(name, `unknown machine \`${machine}\`${suggestion(machine, known)}`);
 }
 
+const latencyLimit = (percentile: number) =>
+  ({
+    value: "time",
+    help: `fail if over ${100 - percentile}% of the requests take longer, or fail`,
+    check: parsed("a duration above 0 with its unit, such as 50ms", (text) => parseDuration(text) || null),
+    role: "assertion",
+  }) satisfies Option;
+
 export const LOAD_OPTIONS = {
   url: { value: "url", help: "the URL, or HOST:PORT/udp", check: aUrl },
   from: FROM,
@@ -181,12 +190,8 @@ export const LOAD_OPTIONS = {
     isNumber: true,
     role: "assertion",
   },
-  maxP99: {
-    value: "time",
-    help: "fail if over 1% of the requests take longer, or fail",
-    check: parsed("a duration above 0 with its unit, such as 50ms", (text) => parseDuration(text) || null),
-    role: "assertion",
-  },
+  maxP95: latencyLimit(95),
+  maxP99: latencyLimit(99),
   eachFailure: {
     ...aSwitch("repeat the run with each possible crash, link cut and NAT flush at 10s"),
     only: "program",
@@ -299,7 +304,8 @@ export function planLoad(
     );
   const commands = (options.at ?? []).map((line) => aTimedCommand(line, nameOf("at")));
   // A command at the very end can read a counter. As a failure, it would pass any assertion.
-  const mayFollow = (options.maxOutage ?? options.maxFailed ?? options.maxP99 ?? options.for) === undefined;
+  const mayFollow =
+    (options.maxOutage ?? options.maxFailed ?? options.maxP95 ?? options.maxP99 ?? options.for) === undefined;
   const lastNs = startNsOf(requests - 1, rate);
   for (const command of commands)
     checkCommand(
@@ -332,6 +338,7 @@ export function planLoad(
     commands: commands.sort((a, b) => a.atNs - b.atNs),
     maxOutageNs: options.maxOutage,
     maxFailed: options.maxFailed,
+    maxP95Ns: options.maxP95,
     maxP99Ns: options.maxP99,
   };
 }

@@ -1,4 +1,4 @@
-/** `maxP99` of a load. */
+/** `maxP95` and `maxP99` of a load. */
 import { expect, test } from "vitest";
 import { createLab, type LoadOptions, type LoadResult } from "../../../src/index.ts";
 
@@ -39,6 +39,14 @@ test("failed requests exceed any limit once they are over 1%", () => {
     failed: 3,
     verdict: "false",
     p99: { ms: null },
+  });
+});
+
+test("p95 allows 5% of the requests to fail", () => {
+  expect(load({ maxP95: "20ms", at: rejectedUntil("5.95s") })).toMatchObject({ failed: 10, verdict: "true" });
+  expect(load({ maxP95: "20ms", at: rejectedUntil("6.05s") })).toMatchObject({
+    violations: ["p95 is a failed request (11 of 200 failed), and the limit is 20 ms"],
+    p95: { ms: null, slowRequests: 11 },
   });
 });
 

@@ -98,6 +98,7 @@ export function runOf(outages: readonly Outage[], fields: Partial<LoadRun> = {})
     verdict: "true",
     violations: [],
     doubts: [],
+    rate: 10,
     connections: 600,
     obstacles: [],
     exhaustions: [],
