@@ -17,7 +17,7 @@ web$ whoami --port 80 &
 
 /** Rejects the requests from 5 s until a time. */
 const rejectedUntil = (time: string): string[] => [
-  "4.95s web$ iptables -A INPUT -p tcp -j REJECT",
+  "4.95s web$ iptables -A INPUT -p tcp -j REJECT --reject-with tcp-reset",
   `${time} web$ iptables -F`,
 ];
 
