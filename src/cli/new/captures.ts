@@ -1,7 +1,7 @@
 /** The captures that `meshwire new --from` gets beside a project's files, and the figures that it prints from them. */
 
 import { statSync } from "node:fs";
-import { MS, SEC } from "../../engine/sim/sim.ts";
+import { SEC } from "../../engine/sim/sim.ts";
 import type { CallEntry } from "../../generate/calls.ts";
 import { type Measurement, measureCalls } from "../../generate/capture/measure.ts";
 import type { LabPlan } from "../../generate/plan.ts";
@@ -34,13 +34,12 @@ export function splitCaptures(paths: readonly string[]): { captures: string[]; o
   return { captures, others };
 }
 
+const secondsOf = (ns: number): string => (ns / SEC).toFixed(2);
+
 function figuresText({ requests, calls, unplaced }: Measurement): string {
   const sources = requests.map(({ path, count, startNs, endNs }) => {
     const which = count === 1 ? "the only request" : `the last of ${count} requests`;
-    return wrap(
-      `Measured ${which} in ${path}, which starts after ${(startNs / SEC).toFixed(1)} s and takes ${Math.ceil((endNs - startNs) / MS)} ms.`,
-      "",
-    );
+    return wrap(`Measured ${which} in ${path}, from ${secondsOf(startNs)} to ${secondsOf(endNs)} s.`, "");
   });
   const rowOf = ({ from, to, times, size, sent, "keep-alive": isKept }: CallEntry): string[] => [
     oneLine(`${from} > ${to}`),
@@ -48,21 +47,15 @@ function figuresText({ requests, calls, unplaced }: Measurement): string {
   ];
   const rows = calls.filter(({ optional, to }) => !optional && /:\d+$/.test(to)).map(rowOf);
   const table = aligned([["CALL", "TIMES", "SIZE", "SENT", "KEEP-ALIVE"], ...rows]);
-  const advice = [
-    "The lab's key `calls` has these figures, so correct them there.",
-    ...(rows.some(([, times]) => times === "not measured")
-      ? [
-          "To measure another call, add a capture from its caller's namespace, with `nsenter -n -t PID tcpdump`.",
-        ]
-      : []),
-  ];
+  const advice =
+    "The lab's key `calls` has these figures. Correct them there, or add a capture from the namespace of another caller.";
   const entries = unplaced.map(
     ({ from, to, times, size, sent, "keep-alive": isKept }) =>
       `  - { from: ${oneLine(from)}, to: "${to}",\n      times: ${times}, size: ${size}, sent: ${sent}, keep-alive: ${isKept} }`,
   );
   const paragraphs = [
     sources.join("\n"),
-    ...(rows.length > 0 ? [table.join("\n"), wrap(advice.join(" "), "")] : []),
+    ...(rows.length > 0 ? [table.join("\n"), wrap(advice, "")] : []),
     ...(entries.length > 0
       ? [
           "The request also made these calls. To add one, replace its addresses with names:",

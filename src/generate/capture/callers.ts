@@ -64,10 +64,13 @@ export class Application implements Roles {
     return this.workloads.filter(({ ports }) => ports.has(flow.ports[0]));
   }
 
-  /** Returns the workloads that the innermost connection of a request can enter. */
-  entered({ ports }: Flow): Workload[] {
+  /** Returns the workloads that a request from outside can enter. A call can have the same port. */
+  entered(flow: Flow): Workload[] {
+    const { ports } = flow;
     const published = this.entrances.filter((one) => one.published.includes(ports[0]));
-    return published.length > 0 ? published : this.entrances.filter((one) => one.ports.has(ports.at(-1)!));
+    if (published.length > 0) return published;
+    const direct = this.entrances.filter((one) => one.ports.has(ports.at(-1)!));
+    return direct.length === 0 ? [] : [...direct, ...this.callsOn(flow).map(({ server }) => server!)];
   }
 
   isEntrance(flow: Flow): boolean {

@@ -1,6 +1,6 @@
 /** Reduces a capture to the times and lengths of the data on each TCP connection. */
 import { MS } from "../../engine/sim/sim.ts";
-import type { Connection } from "../../questions/stitch/connections.ts";
+import type { Connection, Packet } from "../../questions/stitch/connections.ts";
 import { bytesOf, payloadsOf, TLS_CONTROL_BYTES } from "../../questions/stitch/dialogue.ts";
 import { type Frames, SEGMENT } from "../../questions/stitch/frames.ts";
 import { TLS_CIPHER_CHANGE } from "../../questions/stitch/messages.ts";
@@ -35,8 +35,8 @@ export interface Flow {
   readonly ports: readonly number[];
   /** Null if it was open before the capture. */
   readonly openedNs: number | null;
-  /** The capture shows it only inside a tunnel. */
-  readonly isTunnelled: boolean;
+  /** The capture shows the client's packets before any router or tunnel, and so also its other connections. */
+  readonly isClientNear: boolean;
   readonly data: readonly Data[];
 }
 
@@ -50,6 +50,14 @@ export interface Turn extends Period {
 
 export const encloses = (outer: Period, inner: Period): boolean =>
   outer.startNs <= inner.startNs && inner.endNs <= outer.endNs;
+
+const INITIAL_TTLS = [64, 128, 255];
+
+/** A capture in the server's namespace only receives the packet. */
+const startsHere = (frames: Frames, { first, path }: Packet): boolean =>
+  frames.formOf(first).tunnel === null &&
+  INITIAL_TTLS.includes(frames.ttl[first]) &&
+  (frames.isToSelf(first) || path.some((frame) => frames.directionOf(frame) !== "in"));
 
 function flowOf(frames: Frames, { packets, isn }: Connection, ports: ReadonlySet<number>): Flow {
   const segments = packets.filter(({ first }) => frames.kind[first] === SEGMENT);
@@ -81,7 +89,7 @@ function flowOf(frames: Frames, { packets, isn }: Connection, ports: ReadonlySet
     server: hops.at(-1)!.server,
     ports: distinct(hops.map(({ port }) => port)),
     openedNs: isn === null ? null : frames.timeNs[segments[0].first],
-    isTunnelled: forms.every(({ tunnel }) => tunnel !== null),
+    isClientNear: segments.some((one) => one.isReply === isSwapped && startsHere(frames, one)),
     data,
   };
 }

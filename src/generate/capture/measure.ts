@@ -22,6 +22,8 @@ interface Totals {
   readonly sent: number;
   readonly received: number;
   readonly connects: boolean;
+  /** The captured request was one to the caller itself, so the totals are those of each request to it. */
+  readonly isDirect?: boolean;
 }
 
 export interface Measurement {
@@ -61,9 +63,12 @@ function totalsOf(matches: readonly Match[], { startNs }: Period, isLeaf: boolea
   };
 }
 
+const timesOf = ({ roundTrips }: Totals, repeats: number): number =>
+  Math.max(1, Math.round(roundTrips / repeats));
+
 /** `repeats` is the number of times that the caller is called in one request. */
 function withFigures({ optional, ...entry }: CallEntry, totals: Totals, repeats: number): CallEntry {
-  const times = Math.max(1, Math.round(totals.roundTrips / repeats));
+  const times = timesOf(totals, repeats);
   const body = (bytes: number, head: number): number =>
     Math.max(0, Math.round(bytes / times / repeats) - head);
   const size = body(totals.received, RESPONSE_HEAD_BYTES);
@@ -113,10 +118,10 @@ class Measurer {
       );
   }
 
-  private addCall(call: Call, matches: readonly Match[], period: Period): void {
-    const { entry, server } = call;
-    const isLeaf = !this.app.calls.some(({ caller, entry: own }) => caller === server && own.times !== 0);
-    const totals = totalsOf(matches, period, isLeaf);
+  private addCall(call: Call, matches: readonly Match[], request: CapturedRequest): void {
+    const { entry, caller, server } = call;
+    const isLeaf = !this.app.calls.some((one) => one.caller === server && one.entry.times !== 0);
+    const totals = totalsOf(matches, request, isLeaf);
     if (server === undefined) {
       this.unplaced.push(withFigures(entry, totals, 1));
       this.warnings.push(
@@ -125,7 +130,8 @@ class Measurer {
       return;
     }
     const same = this.totals.keys().find(({ entry: { from, to } }) => from === entry.from && to === entry.to);
-    this.totals.set(same ?? call, totals);
+    const isDirect = request.entrance.some(({ flow }) => this.app.entered(flow).includes(caller));
+    this.totals.set(same ?? call, { ...totals, isDirect });
   }
 
   private addAmbiguous(matches: readonly Match[], period: Period): void {
@@ -141,13 +147,11 @@ class Measurer {
     }
   }
 
-  /** A capture shows all calls of a workload if it shows one outside a tunnel. */
   private addAbsent(matches: readonly Match[], flows: readonly Flow[]): void {
-    const clients = new Set(flows.filter(({ isTunnelled }) => !isTunnelled).map(({ client }) => client));
-    const seen = matches.flatMap(({ flow, calls: [{ caller, server }, other] }) =>
-      other
-        ? []
-        : [!flow.isTunnelled && caller, flow.server !== flow.client && clients.has(flow.server) && server],
+    const near = new Set(flows.flatMap(({ isClientNear, client }) => (isClientNear ? client : [])));
+    const seen = matches.flatMap(
+      ({ flow: { client, server: address }, calls: [{ caller, server }, other] }) =>
+        other ? [] : [near.has(client) && caller, address !== client && near.has(address) && server],
     );
     for (const call of this.app.calls)
       if (seen.includes(call.caller) && !matches.some(({ calls }) => calls.includes(call)))
@@ -157,10 +161,10 @@ class Measurer {
   /** Returns how often the lab calls a workload in one request. `chain` has the workloads that it calls, against cycles. */
   private repeatsOf(workload: Workload, chain: readonly Workload[] = []): number {
     let sum = 0;
-    for (const [{ entry, caller, server }, totals] of this.totals) {
+    for (const [{ caller, server }, totals] of this.totals) {
       if (server !== workload || chain.includes(caller)) continue;
       const repeats = this.repeatsOf(caller, [...chain, workload]);
-      sum += repeats * (caller.kind === "proxy" ? 1 : withFigures(entry, totals, repeats).times!);
+      sum += repeats * (caller.kind === "proxy" ? 1 : timesOf(totals, totals.isDirect ? 1 : repeats));
     }
     return sum || 1;
   }
@@ -168,7 +172,7 @@ class Measurer {
   withFigures(entries: readonly CallEntry[]): CallEntry[] {
     const measured = new Map<CallEntry, CallEntry>();
     for (const [{ entry, caller }, totals] of this.totals) {
-      const repeats = this.repeatsOf(caller);
+      const repeats = totals.isDirect ? 1 : this.repeatsOf(caller);
       const figures = withFigures({ ...entry, origin: entry.origin ?? "the capture" }, totals, repeats);
       measured.set(entry, figures);
       if (figures.times! * repeats !== totals.roundTrips)

@@ -115,6 +115,11 @@ export function requestIn(flows: readonly Flow[], roles: Roles): CapturedRequest
   const entrance = turnsIn(turns, period).filter(
     ({ flow, sent }) => showsEntrance && sent === key.sent && roles.isEntrance(flow),
   );
+  const isBackground = (turn: Turn): boolean => background.has(messageOf(turn));
+  // A health check during the request can use the same connections.
+  const checks = turnsIn(turns, period).filter((turn) => roles.isEntrance(turn.flow) && isBackground(turn));
+  const isOfCheck = (turn: Turn): boolean =>
+    isBackground(turn) && checks.some((check) => encloses(check, turn));
   const isEntrance = new Set(entrance.map(({ flow }) => flow));
   return {
     ...period,
@@ -122,7 +127,7 @@ export function requestIn(flows: readonly Flow[], roles: Roles): CapturedRequest
     entrance: distinct(entrance, ({ flow }) => flow),
     calls: flows
       .filter((flow) => !isEntrance.has(flow))
-      .map((flow) => turnsOf(flow, period))
-      .filter((some) => some.some((turn) => turn.received > 0 && !background.has(messageOf(turn)))),
+      .map((flow) => turnsOf(flow, period).filter((turn) => !isOfCheck(turn)))
+      .filter((some) => some.some((turn) => turn.received > 0 && !isBackground(turn))),
   };
 }
