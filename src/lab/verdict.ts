@@ -49,9 +49,11 @@ export function formatDoubts(doubts: readonly Doubt[]): string {
   return doubts.map((one) => `${wrap(doubtText(one))}\n`).join("");
 }
 
+export const caveatText = ({ what, remedy }: Doubt): string => `Caveat: ${what}. To settle it, ${remedy}.`;
+
 /** As {@link formatDoubts}, for a command whose status is 0, because it claims nothing that they could change. */
 export const formatCaveats = (doubts: readonly Doubt[]): string =>
-  doubts.map(({ what, remedy }) => `${wrap(`Caveat: ${what}. To settle it, ${remedy}.`)}\n`).join("");
+  doubts.map((one) => `${wrap(caveatText(one))}\n`).join("");
 
 export const RECOLLECT = "collect the dump again as root, with all tools installed";
 

@@ -1,5 +1,7 @@
 /** Builds a self-contained HTML page from its data and its script. The data is escaped so that it cannot inject markup. */
 
+import type { PageVerdict } from "./model.ts";
+
 /** What a page has until its script replaces it. The build makes that script stop in a browser that is too old. */
 export const REQUIREMENTS =
   "If this text stays, enable JavaScript or update your browser: the page needs Chrome 145, Firefox 144 or Safari 26.2.";
@@ -8,7 +10,8 @@ export interface PageContent {
   /** The ID of the element that holds the data. */
   readonly name: string;
   readonly title: string;
-  readonly data: unknown;
+  /** Each page starts with the `Verdict` of its data. */
+  readonly data: { readonly verdict: PageVerdict };
   /** What to use instead in a browser that cannot run the script. */
   readonly fallback: string;
 }

@@ -11,11 +11,26 @@ import type { MapService, NamespaceRole } from "../lab/inventory.ts";
 import type { Verdict } from "../lab/verdict.ts";
 import type { ExplainHint } from "../questions/explain/hint.ts";
 import type { Table } from "../questions/plan/table.ts";
-import type { Doubt } from "../util/doubt.ts";
 
 export type { Outcome, PacketMark };
 
-export const REPORT_VERSION = 5;
+export const REPORT_VERSION = 6;
+
+/** The start of a page: what the terminal prints about the whole answer. */
+export interface PageVerdict {
+  readonly verdict: Verdict;
+  readonly headline: string;
+  /** Sentences. */
+  readonly reasons: readonly string[];
+  /** The doubts and the notes, as sentences. */
+  readonly remarks: readonly string[];
+  readonly hasDoubts: boolean;
+}
+
+/** A report as its page gets it. */
+export interface ReportPage extends Report {
+  readonly verdict: PageVerdict;
+}
 
 export interface Report {
   readonly version: number;
@@ -27,24 +42,21 @@ export interface Report {
   readonly captures: readonly ReportCapture[];
   /** Failed requests, most severe first. */
   readonly findings: readonly Finding[];
-  /** Present if the frames come from real captures. `measurements` has the clocks, links and notes as text. */
+  /** Present if the frames come from real captures. `measurements` has the clocks and links as text. */
   readonly stitched?: {
     readonly measurements: string;
     readonly nextSteps: string;
-    readonly doubts: readonly Doubt[];
   };
   /** Present in the report of `check`, whose only capture has the map and no packets. */
   readonly check?: ReportCheck;
   /** Present in the report of `run`. */
-  readonly run?: RunAnswer;
+  readonly mismatches?: readonly Mismatch[];
+  /** The report is that of `trace`, about its only command. */
+  readonly isTrace?: true;
 }
 
 /** The verdict of a run, as its exit status gives it. */
-export interface RunAnswer {
-  readonly verdict: Verdict;
-  readonly headline: string;
-  /** The doubts, or the error that ended the run. */
-  readonly remarks: readonly string[];
+export interface RunAnswer extends PageVerdict {
   readonly mismatches: readonly Mismatch[];
 }
 
@@ -62,24 +74,30 @@ export interface Mismatch {
 /** What the answer of `check` says about a machine. */
 export interface Mark {
   readonly machine: string;
+  /** It has a cause. */
   readonly isFailing: boolean;
   /** The numbers of the plan's steps that change it. */
   readonly steps: readonly number[];
 }
 
-/** The answer of `check`. It is already worded, which keeps that code out of the site's start page. */
+/** A sentence, and the commands or the listing that it introduces. */
+export interface Passage {
+  readonly text: string;
+  readonly script?: string;
+}
+
+/** The details of `check` for a cluster. They are already worded, which keeps that code out of the site's start page. */
 export interface ReportCheck {
-  readonly verdict: Verdict;
-  readonly headline: string;
   readonly table: Table;
   readonly entrances: readonly string[];
-  readonly reasons: readonly string[];
+  /** Without a plan, each is followed by its own fix. */
+  readonly reasons: readonly Passage[];
   /** The sentences above the steps; empty if no plan is needed. */
   readonly summary: readonly string[];
   readonly steps: readonly { readonly title: string; readonly script: string; readonly isShort: boolean }[];
   readonly commands: readonly FixCommand[];
-  /** The warnings and doubts. */
-  readonly remarks: readonly string[];
+  /** The warnings, and what a pass assumes. */
+  readonly warnings: readonly string[];
   readonly marks: readonly Mark[];
 }
 

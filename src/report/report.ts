@@ -14,7 +14,7 @@ import { headingOf } from "../lab/file/title.ts";
 import { typedResult } from "../lab/file/typed-result.ts";
 import type { Lab } from "../lab/lab.ts";
 import { explainHint } from "../questions/explain/hint.ts";
-import type { Subject } from "../questions/question.ts";
+import type { Answer, Subject } from "../questions/question.ts";
 import type { Traced } from "../questions/trace.ts";
 import { reportCapture } from "./capture.ts";
 import { CommandCauses } from "./causes.ts";
@@ -25,7 +25,9 @@ import {
   type ReportCapture,
   type ReportCause,
   type ReportCommand,
+  type ReportPage,
 } from "./model.ts";
+import { pageVerdict } from "./page-verdict.ts";
 
 const MAX_OUTPUT_CHARS = 4000;
 const UNCAPTURED = "outside the captures";
@@ -117,10 +119,8 @@ export class ReportBuilder {
 }
 
 /** Builds the report of `meshwire trace`, which has the packets of one command. */
-export function traceReport(
-  { loaded, live: { lab } }: Subject,
-  { machine, command, shell, causes, trace }: Traced,
-): Report {
+export function traceReport({ loaded, live: { lab } }: Subject, answer: Answer<Traced>): ReportPage {
+  const { machine, command, shell, causes, trace } = answer;
   const result = typedResult(machine, command, shell, trace.capture.startedNs, trace.capture.stoppedNs!);
   const captures = [reportCapture(lab, trace.capture, [result], null)];
   const commands = [
@@ -130,7 +130,14 @@ export function traceReport(
     ),
   ];
   const findings = findingsOf(captures, commands, () => clientsOf(shell));
-  return { ...reportHead(loaded!.labFile, lab), commands, captures, findings };
+  const ending = `exits with status ${shell.status}`;
+  const verdict = pageVerdict(
+    { ...answer, doubts: [...answer.doubts, ...trace.doubts] },
+    answer.verdict === "true"
+      ? `The command ${ending}.`
+      : `The trace is undecided. In the lab, the command ${ending}.`,
+  );
+  return { ...reportHead(loaded!.labFile, lab), verdict, isTrace: true, commands, captures, findings };
 }
 
 function commandOf(

@@ -1,9 +1,10 @@
 /** Words the verdict of `meshwire run` for its last line and its report. */
 
 import type { LabFileRun } from "../lab/file/run.ts";
-import { doubtText, type Judgement, type Verdict } from "../lab/verdict.ts";
+import type { Judgement, Verdict } from "../lab/verdict.ts";
 import { plural } from "../util/plural.ts";
 import type { Mismatch, RunAnswer } from "./model.ts";
+import { pageVerdict } from "./page-verdict.ts";
 
 /** The longest diff that is shown. */
 const MAX_DIFF_LINES = 200;
@@ -43,8 +44,10 @@ export function runAnswer(run: LabFileRun, end: Judgement | string, updated: num
         problem,
       }),
     );
-  if (typeof end === "string")
-    return { verdict: "undecided", headline: "The run ended with an error.", remarks: [end], mismatches };
-  const { verdict, doubts } = end;
-  return { verdict, headline: headlineOf(run, verdict, updated), remarks: doubts.map(doubtText), mismatches };
+  const notes = run.live.lab.notes.lines;
+  const verdict =
+    typeof end === "string"
+      ? pageVerdict({ verdict: "undecided", doubts: [], notes }, "The run ended with an error.", [end])
+      : pageVerdict({ ...end, notes }, headlineOf(run, end.verdict, updated));
+  return { ...verdict, mismatches };
 }

@@ -2,7 +2,7 @@
 import type { Cause, FixCommand } from "../inspect/types.ts";
 import type { ExplainProgress, Explanation, Request } from "../questions/explain/types.ts";
 import type { Given } from "../questions/options.ts";
-import type { Report, ReportCapture, ReportCheck } from "../report/model.ts";
+import type { ReportCapture, ReportPage } from "../report/model.ts";
 import type { LabSource, Work } from "./work.ts";
 
 /** An error in a lab file. */
@@ -143,7 +143,7 @@ export interface LabStatus {
 
 /** What dropped files have turned out to be. */
 export type Opened =
-  | { readonly kind: "report"; readonly report: Report }
+  | { readonly kind: "report"; readonly report: ReportPage }
   | { readonly kind: "lab"; readonly lab: LabSource }
   | { readonly kind: "hosts"; readonly files: readonly HostFile[] };
 
@@ -163,7 +163,7 @@ export type WorkerMessage =
   /** `lab` repeats the commands so far. */
   | { readonly kind: "check-query"; readonly lab: LabSource }
   | { readonly kind: "check-progress"; readonly text: string }
-  | { readonly kind: "checked"; readonly answer: ReportCheck }
+  | { readonly kind: "checked"; readonly report: ReportPage }
   /** The worker cannot continue. */
   | { readonly kind: "failed"; readonly text: string };
 

@@ -38,7 +38,7 @@ function report(...steps: PlanItem[]) {
       mesh: MESH,
       plan,
       findings: [],
-      reasons: [],
+      reasons: [{ code: "firewall", machine: "b", message: "It drops", fix: null }],
       warnings: [],
       doubts: [],
     } as unknown as Checked,
@@ -81,8 +81,8 @@ test("the page has the numbered steps without their guards", () => {
       { title: "Move. Wait.", script: "b$ move" },
     ],
     marks: [
-      { machine: "a", isFailing: true, steps: [1] },
-      { machine: "b", isFailing: false, steps: [2] },
+      { machine: "a", isFailing: false, steps: [1] },
+      { machine: "b", isFailing: true, steps: [2] },
     ],
   });
 });

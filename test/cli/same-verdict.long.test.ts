@@ -6,7 +6,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Verdict } from "../../src/lab/verdict.ts";
-import type { Report } from "../../src/report/model.ts";
+import type { ReportPage } from "../../src/report/model.ts";
 import { Prng } from "../../src/util/prng.ts";
 import { clusterText } from "../support/cluster.ts";
 import { sampleSize } from "../support/sample.ts";
@@ -105,11 +105,11 @@ describe.each(seeds)("with seed %i", (seed) => {
     const endings = [[], ["client$ echo 1", "2"], ["root@client:~# frobnicate"]];
     const lab = labOf(random, seed, [...request, ...request, ...endings[seed % endings.length]]);
     const { verdict, json, lines, written } = await outputsOf(lab, ["run"], "out.html");
-    const answer = (dataOf(written!) as Report).run!;
+    const { verdict: answer, mismatches } = dataOf(written!) as ReportPage;
     expect(lines.join(" ").slice(-answer.headline.length)).toBe(answer.headline);
     expect([answer.verdict, verdictIn(answer.headline)]).toEqual([verdict, verdict]);
     const failed = json.commands.filter(({ ok }: { ok: unknown }) => ok === false);
-    expect(answer.mismatches).toMatchObject(failed.map(({ line, diff }: never) => ({ line, diff })));
+    expect(mismatches).toMatchObject(failed.map(({ line, diff }: never) => ({ line, diff })));
     if (verdict === "true") expect(failed).toEqual([]);
   });
 
@@ -117,7 +117,7 @@ describe.each(seeds)("with seed %i", (seed) => {
     const endings = [[], ["client$ echo 1", "2"], ["client$ echo 1", "2", "root@client:~# frobnicate"]];
     const lab = labOf(new Prng(seed, "verdicts"), seed, endings[seed % endings.length]);
     const { verdict, json, lines, written } = await outputsOf(lab, ["run", "--update"], "out.html");
-    const answer = (dataOf(written!) as Report).run!;
+    const answer = (dataOf(written!) as ReportPage).verdict;
     expect([answer.verdict, verdictIn(lines.findLast((line) => line.startsWith("The run "))!)]).toEqual([
       verdict,
       verdict,
@@ -176,7 +176,9 @@ test.each([
 ])("the check of a cluster is %s after `%s`", async (wanted, command) => {
   const lab = clusterText({ commands: [`n2$ ${command}`] });
   const { verdict, lines, written } = await outputsOf(lab, ["check"], "out.html");
-  const { headline, table, ...answer } = (dataOf(written!) as Report).check!;
-  expect([verdict, answer.verdict, verdictIn(headline), verdictIn(lines[0])]).toEqual(Array(4).fill(wanted));
-  if (verdict === "true") expect(table.rows.flat().map(({ state }) => state)).not.toContain("fails");
+  const { verdict: answer, check } = dataOf(written!) as ReportPage;
+  expect([verdict, answer.verdict, verdictIn(answer.headline), verdictIn(lines[0])]).toEqual(
+    Array(4).fill(wanted),
+  );
+  if (verdict === "true") expect(check!.table.rows.flat().map(({ state }) => state)).not.toContain("fails");
 });

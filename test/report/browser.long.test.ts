@@ -85,9 +85,12 @@ describe("in a browser", requires("chromium"), () => {
       1,
     );
     expect(await text("h2")).toBe("The run fails: 1 of 1 checked command not as expected.");
-    expect(await text(".run summary")).toMatch(/^Line 18: desk\$ curl/);
-    expect([await text(".run .expected"), await text(".run .actual")]).toEqual(["- <b>404</b>\n", "+ 200\n"]);
-    expect(await page.locator(".findings.ok").count()).toBe(0);
+    expect(await text(".answer summary")).toMatch(/^Line 18: desk\$ curl/);
+    expect([await text(".answer .expected"), await text(".answer .actual")]).toEqual([
+      "- <b>404</b>\n",
+      "+ 200\n",
+    ]);
+    expect(await page.locator(".findings").count()).toBe(0);
     expect(await accessibilityViolations()).toEqual([]);
   });
 

@@ -5,6 +5,7 @@ import { pageDocument } from "../../src/report/document.ts";
 import { dropOf, dropRule } from "../../src/report/drop.ts";
 import type { Report } from "../../src/report/model.ts";
 import { decisionsAt } from "../../src/report/page/view.ts";
+import { pageVerdict } from "../../src/report/page-verdict.ts";
 import { officesLab, reportOf, SWARM, swarmLab } from "./labs.ts";
 
 /**
@@ -209,7 +210,8 @@ test("a long run keeps some of its connections and counts all of them", () => {
 
 test("text from the lab cannot inject markup into the document", () => {
   const markup = "</script><script>alert(1)</script><!--\u2028";
-  const report = { ...reportOf(officesLab([])), title: markup };
+  const verdict = pageVerdict({ verdict: "true", doubts: [], notes: [markup] }, markup);
+  const report = { ...reportOf(officesLab([])), title: markup, verdict };
   const html = pageDocument(
     { name: "report", title: report.title, data: report, fallback: "" },
     { script: "", style: "", scriptHash: "sha256-x" },

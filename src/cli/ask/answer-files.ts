@@ -4,7 +4,7 @@ import { CHECK, type Checked, isAboutCluster } from "../../questions/check.ts";
 import { failUsage } from "../../questions/ends.ts";
 import type { Explanation } from "../../questions/explain/types.ts";
 import type { Given } from "../../questions/options.ts";
-import type { Question, Subject } from "../../questions/question.ts";
+import type { Answer, Question, Subject } from "../../questions/question.ts";
 import type { Traced } from "../../questions/trace.ts";
 import type { Assessed } from "../../repair/plan/assess.ts";
 import { checkReport } from "../../report/check-report.ts";
@@ -12,6 +12,7 @@ import { traceReport } from "../../report/report.ts";
 import { tryOutput } from "../io/failed-outputs.ts";
 import { prepareOutputFile } from "../io/files.ts";
 import { writeReport } from "../io/html-page.ts";
+import { checkImageFormat } from "../io/image.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { type LabFlags, readSetUps } from "../setup.ts";
 import { askFiles } from "./ask.ts";
@@ -27,6 +28,7 @@ export function askAndWrite(
   { report, script, patch, ...flags }: LabFlags & Given & AnswerFiles,
   terminal: Terminal,
 ): number {
+  checkImageFormat(report);
   const isCheck = question.name === CHECK.name;
   const flag = report !== undefined ? "--report" : script !== undefined ? "--script" : "--patch";
   const readOne: typeof readSetUps = (...args) => {
@@ -43,8 +45,8 @@ export function askAndWrite(
   };
   const reportOf = (answer: object, subject: Subject) =>
     isCheck
-      ? checkReport(subject.loaded!, subject.live.lab, answer as Checked)
-      : traceReport(subject, answer as Traced);
+      ? checkReport(subject.loaded!, subject.live.lab, answer as Answer<Checked>)
+      : traceReport(subject, answer as Answer<Traced>);
   return askFiles(question, operands, flags, terminal, readOne, (answer, subject) => {
     const lines: string[] = [];
     if (report !== undefined && tryOutput(() => writeReport(report, reportOf(answer, subject))))

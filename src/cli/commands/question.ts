@@ -13,10 +13,11 @@ const FILES_HELP = "one lab file, or node dumps made with `meshwire collect`";
 
 /** For each question, the options that write its answer to a file, with their help. */
 const FILE_OPTIONS: Readonly<Record<string, AnswerFiles | undefined>> = {
-  trace: { report: "write an HTML report with the path on the map" },
+  trace: { report: "write an HTML report with the path on the map; NAME.svg gives the map" },
   explain: { patch: "write the fix as a unified diff of the lab's files" },
   check: {
-    report: "for a cluster, write an HTML report with the table and the plan on the map",
+    report:
+      "for a cluster, write an HTML report with the table and the plan on the map; NAME.svg gives the map",
     script: "for a cluster, write the plan as a shell script that applies it over ssh",
   },
 };

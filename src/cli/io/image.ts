@@ -3,16 +3,21 @@ import { createRequire } from "node:module";
 import { extname, join } from "node:path";
 import type { BenchPageData } from "../../questions/bench/page/data.ts";
 import type { LoadReport } from "../../questions/load/comparison.ts";
+import type { PageVerdict, ReportPage } from "../../report/model.ts";
 import { badArgument } from "../../util/arguments.ts";
 import { PACKAGE_ROOT } from "../package-root.ts";
 
 /** The exports of `questions/image/page/main.ts`. */
 interface Images {
-  benchImage(data: BenchPageData): string;
-  loadImage(report: LoadReport): string;
+  benchImage(data: BenchPageData, verdict: PageVerdict): string;
+  loadImage(report: LoadReport, verdict: PageVerdict): string;
+  mapImage(report: ReportPage, styleSheet: string): string;
 }
 
 export const isImage = (path: string): boolean => /\.svg$/i.test(path);
+
+export const reportLine = (path: string): string =>
+  `Report: ${path}${isImage(path) ? "" : " (open it in a browser)"}\n`;
 
 const FORMATS = { svg: "an image", html: "a page", md: "Markdown" } as const;
 
@@ -24,6 +29,11 @@ export function checkReportName(path: string | undefined, formats: readonly (key
   if (["", "htm", ...formats].includes(format)) return;
   const names = formats.map((one) => `NAME.${one} for ${FORMATS[one]}`).join(", or ");
   throw badArgument(`--report ${path}`, `cannot write ${format.toUpperCase()}; use ${names}`);
+}
+
+/** Throws UsageError for the name of an image in another format than SVG. Any other name gets a page. */
+export function checkImageFormat(path: string | undefined): void {
+  if (/\.(?:png|jpe?g|gif|webp|pdf)$/i.test(path ?? "")) checkReportName(path, ["svg", "html"]);
 }
 
 /** The charts have a bundle of their own, so that no other command has to load them. */

@@ -9,12 +9,15 @@ import { boundedCapture, MAX_RECORDED_FRAMES } from "../../lab/live/bounded-capt
 import type { ShellResult } from "../../lab/live/results.ts";
 import type { CommandLog, Job } from "../../prompt/dispatcher.ts";
 import { TypedCommands } from "../../prompt/typed-commands.ts";
+import { pageVerdict } from "../../report/page-verdict.ts";
 import { ReportBuilder } from "../../report/report.ts";
 import { UsageError } from "../../util/errors.ts";
 import { FileError } from "../../util/file-error.ts";
+import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
 import { assertNotUsersFile } from "../io/files.ts";
 import { writeReport } from "../io/html-page.ts";
+import { checkImageFormat, reportLine } from "../io/image.ts";
 
 export class Transcript implements CommandLog {
   readonly typed: TypedCommands;
@@ -44,9 +47,10 @@ export class Transcript implements CommandLog {
   report(file: string): string {
     const path = file.replace(/^~(?=\/)/, homedir);
     try {
+      checkImageFormat(path);
       assertNotUsersFile(path);
       const note = this.write(path);
-      return `Report: ${path} (open it in a browser)\n${note === null ? "" : `${wrap(`note: ${note}`)}\n`}`;
+      return `${reportLine(path)}${note === null ? "" : `${wrap(`note: ${note}`)}\n`}`;
     } catch (error) {
       throw error instanceof FileError ? new UsageError(`report: ${error.message}`, 2) : error;
     }
@@ -91,7 +95,18 @@ export class Transcript implements CommandLog {
 
   /** Writes the HTML report. Returns a note if packets are missing from it, and null otherwise. */
   write(path: string): string | null {
-    writeReport(path, this.builder.finish(this.capture));
+    const { results, live } = this.run;
+    const note = this.omission();
+    // A session asserts nothing.
+    const verdict = pageVerdict(
+      { verdict: "true", doubts: [], notes: live.lab.notes.lines.concat(note ?? []) },
+      `The session has run ${plural(results.length, "command")}.`,
+    );
+    writeReport(path, { ...this.builder.finish(this.capture), verdict });
+    return note;
+  }
+
+  private omission(): string | null {
     const { startedNs, stoppedNs } = this.capture;
     if (!this.hasRestarted && stoppedNs === null) return null;
     const seconds = (ns: number) => `${(ns / SEC).toFixed(1)} s`;

@@ -27,6 +27,7 @@ export function reportFile(path: string, run: LabFileRun, captures: string | nul
   const builder = new ReportBuilder(run, pcapngOf);
   return {
     after: () => builder.after(),
-    write: (answer) => tryOutput(() => writeReport(path, { ...builder.finish(), run: answer })),
+    write: ({ mismatches, ...verdict }) =>
+      tryOutput(() => writeReport(path, { ...builder.finish(), mismatches, verdict })),
   };
 }

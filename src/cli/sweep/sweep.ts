@@ -15,6 +15,7 @@ import { checkMeasures, measureChanges } from "../../questions/sweep/measure-cha
 import type { SweepPageData } from "../../questions/sweep/page/data.ts";
 import { parseValues, type Shard, SweepPlan, shardOf } from "../../questions/sweep/plan.ts";
 import { doubtsOfRun, runKey, type SweepResult, type SweepRun } from "../../questions/sweep/result.ts";
+import { pageVerdict } from "../../report/page-verdict.ts";
 import { badArgument } from "../../util/arguments.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
@@ -191,20 +192,39 @@ function measuresVerdict(changed: number, { expect, tolerance }: SweepFlags): st
     : `Measures changed by more than ${tolerance}% in ${plural(changed, "run")}.`;
 }
 
-/** Prints the summary, writes the JUnit file, and returns the verdict. */
-function summarize(
-  { file, measures, expectations }: GridSweep,
-  results: readonly SweepResult[],
-  flags: SweepFlags,
-  terminal: Terminal,
-): CommonKeys {
-  const { junit, expect, tolerance } = flags;
+/** Compares results with what is expected. `endings` are the summary's lines after the totals. */
+function assess({ measures, expectations }: GridSweep, results: readonly SweepResult[], flags: SweepFlags) {
+  const { expect, tolerance } = flags;
   const flagged = verdictChanges(results, expectations);
   const changes = flagged.filter(({ result, expected }) => result.verdict !== (expected ?? "pass"));
   const moved = expectations === null ? [] : measureChanges(results, expectations, measures, tolerance ?? 0);
   const unexpected = new Map(flagged.map(({ result }) => [result, result]));
   for (const { result, message } of tolerance === undefined ? [] : moved)
     if (!unexpected.has(result)) unexpected.set(result, { ...result, message });
+  const endings =
+    expectations === null
+      ? []
+      : [
+          `${changes.length === 0 ? "All" : `${results.length - changes.length} of the`} verdicts are as in ${expect}.`,
+          ...(measures.length === 0 ? [] : [measuresVerdict(moved.length, flags)]),
+        ];
+  const common = commonKeys(judgementOf([...unexpected.keys()]), [
+    ...new Set(results.flatMap(({ notes = [] }) => notes)),
+  ]);
+  const notes = [...common.notes, ...(expectations?.notes ?? [])];
+  return { flagged, changes, moved, unexpected, endings, common, notes };
+}
+
+/** Prints the summary, writes the JUnit file, and returns the verdict. */
+function summarize(
+  sweep: GridSweep,
+  results: readonly SweepResult[],
+  flags: SweepFlags,
+  terminal: Terminal,
+): CommonKeys {
+  const { file, measures, expectations } = sweep;
+  const { junit } = flags;
+  const { flagged, changes, moved, unexpected, endings, common, notes } = assess(sweep, results, flags);
   if (junit !== undefined) {
     const reported = results.map((result) => unexpected.get(result) ?? result);
     tryOutput(() => writeFile(junit, sweepJunit(reported, file, [...unexpected.values()])));
@@ -215,22 +235,16 @@ function summarize(
     ...(expectations === null ? groupLines(file, results) : changeLines(file, changes)),
     ...measureChangeLines(moved),
     totalsLine(results),
+    ...endings,
   ];
-  if (expectations !== null)
-    lines.push(
-      `${changes.length === 0 ? "All" : `${results.length - changes.length} of the`} verdicts are as in ${expect}.`,
-      ...(measures.length === 0 ? [] : [measuresVerdict(moved.length, flags)]),
-    );
-  const runNotes = new Set(results.flatMap(({ notes = [] }) => notes));
-  for (const note of [...runNotes, ...(expectations?.notes ?? [])])
-    terminal.err(`${wrap(`note: ${note}`)}\n`);
+  for (const note of notes) terminal.err(`${wrap(`note: ${note}`)}\n`);
   terminal.out(`${lines.join("\n")}\n`);
   // The summary has already printed the message of an unexpected error, so only its remedy is missing.
   const doubts = flagged.flatMap(({ result, expected }) =>
     doubtsOfRun([expected, "pass"].includes(result.verdict) ? result : { ...result, message: "" }),
   );
   terminal.out(formatDoubts(judge(false, doubts).doubts));
-  return commonKeys(judgementOf([...unexpected.keys()]), [...runNotes]);
+  return common;
 }
 
 async function runGrid(sweep: GridSweep, runner: Runner, flags: SweepFlags, json: JsonFile): Promise<number> {
@@ -246,10 +260,12 @@ async function runGrid(sweep: GridSweep, runner: Runner, flags: SweepFlags, json
   const resultsOf = (some: readonly SweepRun[]): SweepResult[] =>
     some.flatMap((run) => log.results.get(runKey(run)) ?? []);
   const all = resultsOf(grid);
+  const whole = assess(sweep, all, flags);
+  const verdict = pageVerdict({ ...whole.common, notes: whole.notes }, totalsLine(all), whole.endings);
   const page = htmlPage({
     name: "sweep",
     title: `${PAGE_TITLE} ${file}`,
-    data: { file, results: all } satisfies SweepPageData,
+    data: { ...({ file, results: all } satisfies SweepPageData), verdict },
     fallback: `${CSV_FILE} has the same results.`,
   });
   const hasCsv = tryOutput(() => writeFile(join(out, CSV_FILE), sweepCsv(all)));

@@ -175,7 +175,7 @@ const joined = (paragraphs: readonly string[][]): string =>
 
 /** Returns the parts of the text that the report does not show in another form. */
 export const measurementsText = (stitched: Stitched): string =>
-  joined([clockLines(stitched), linkLines(stitched), remappedLines(stitched), noteLines(stitched)]);
+  joined([clockLines(stitched), linkLines(stitched), remappedLines(stitched)]);
 
 export const nextStepsText = (stitched: Stitched): string =>
   joined(failureParagraphs(stitched).map(([, , next]) => next));
@@ -189,8 +189,8 @@ function symptomCounts(connections: readonly ConnectionResult[]): string {
   return labels.length === 0 ? "" : ` (${labels.map((same) => `${same.length} with ${same[0]}`).join(", ")})`;
 }
 
-export function stitchText(stitched: Stitched): string {
-  const { connections, doubts } = stitched;
+/** Returns the count of each outcome, and what a result without failures cannot show. */
+export function summaryOf({ connections }: Stitched): { summary: string; scope: string[] } {
   const counts = groupBy(connections, ({ outcome }) => outcome).map(
     (group) => `${group.length} ${group[0].outcome}${symptomCounts(group)}`,
   );
@@ -198,14 +198,20 @@ export function stitchText(stitched: Stitched): string {
     counts.length === 0
       ? "No connections."
       : `${plural(connections.length, "connection")}: ${counts.join(", ")}.`;
+  const isAnswered = connections.some(({ outcome }) => outcome === "answered");
+  const isQuiet = isAnswered && connections.every(({ stop }) => stop === null);
+  const scope = isQuiet ? ["An error reply counts as an answer, and errors inside TLS are not visible."] : [];
+  return { summary, scope };
+}
+
+export function stitchText(stitched: Stitched): string {
+  const { summary, scope } = summaryOf(stitched);
   const paragraphs = [
     clockLines(stitched),
     linkLines(stitched),
     ...failureParagraphs(stitched).flat(),
     remappedLines(stitched),
+    [...noteLines(stitched), ...scope, wrap(summary)],
   ];
-  const isAnswered = connections.some(({ outcome }) => outcome === "answered");
-  const isQuiet = isAnswered && connections.every(({ stop }) => stop === null);
-  const scope = isQuiet ? ["An error reply counts as an answer, and errors inside TLS are not visible."] : [];
-  return joined([...paragraphs, [...noteLines(stitched), ...scope, wrap(summary)]]) + formatDoubts(doubts);
+  return joined(paragraphs) + formatDoubts(stitched.doubts);
 }

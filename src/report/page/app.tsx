@@ -3,42 +3,50 @@
  * timeline, and all connections.
  */
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
-import type { Report, ReportCheck } from "../model.ts";
+import type { Report, ReportCheck, ReportCommand, ReportPage } from "../model.ts";
 import { Connections } from "./connections.tsx";
 import { NO_FILTER } from "./filters.ts";
 import { Findings, Measurements } from "./findings.tsx";
 import { MapPanel } from "./map/panel.tsx";
+import { Mismatches } from "./mismatches.tsx";
 import { CheckAnswer } from "./plan.tsx";
-import { RunVerdict } from "./run-answer.tsx";
 import { initialSelection, NO_SELECTION, type Selection, selectionOf, walk } from "./selection.ts";
 import { Sequence } from "./sequence.tsx";
 import { FateLine, Steps } from "./steps.tsx";
+import { Verdict } from "./verdict.tsx";
 import { CaptureView, durationText } from "./view.ts";
 
 /** Elements that handle the arrow keys themselves. */
 const FORM_CONTROLS = "input, select, textarea";
 
-export const App = ({ report }: { report: Report }) =>
+export const App = ({ report }: { report: ReportPage }) =>
   report.check === undefined ? (
     <RunReport report={report} />
   ) : (
     <CheckReport report={report} check={report.check} />
   );
 
-function CheckReport({ report, check }: { report: Report; check: ReportCheck }) {
+function CheckReport({ report, check }: { report: ReportPage; check: ReportCheck }) {
   const view = useMemo(() => new CaptureView(report.captures[0]), [report]);
   return (
     <>
       <Header report={report} views={[]} selection={NO_SELECTION} onCapture={() => {}} />
       <main class="checked">
-        <CheckAnswer check={check} />
+        <CheckAnswer verdict={report.verdict} check={check} />
         <MapPanel view={view} selection={NO_SELECTION} marks={check.marks} onStep={() => {}} />
       </main>
     </>
   );
 }
 
-function RunReport({ report }: { report: Report }) {
+const Transcript = ({ machine, text, output }: ReportCommand) => (
+  <pre class="tall" tabIndex={0}>
+    <strong>{`${machine}$ ${text}\n`}</strong>
+    {output}
+  </pre>
+);
+
+function RunReport({ report }: { report: ReportPage }) {
   const views = useMemo(() => report.captures.map((capture) => new CaptureView(capture)), [report]);
   const [selection, setSelection] = useState(() => initialSelection(report, views));
   const [finding, setFinding] = useState(() =>
@@ -68,7 +76,10 @@ function RunReport({ report }: { report: Report }) {
         onCapture={(capture) => setSelection(selectionOf(views, capture, firstRequest(views[capture])))}
       />
       <main>
-        {report.run && <RunVerdict {...report.run} />}
+        <Verdict of={report.verdict}>
+          {report.isTrace && <Transcript {...report.commands[0]} />}
+          <Mismatches mismatches={report.mismatches ?? []} />
+        </Verdict>
         <Findings report={report} views={views} selected={finding} onSelect={selectFinding} />
         {report.stitched && <Measurements {...report.stitched} />}
         {view !== undefined && (

@@ -1,16 +1,16 @@
 /** Shows which requests failed, where, and by which rule or for which reason. */
 import { userWord } from "../../util/user-shell.ts";
 import { dropRule } from "../drop.ts";
-import type { Connection, Finding, Report, ReportCommand } from "../model.ts";
+import type { Connection, Finding, Report, ReportCommand, ReportPage } from "../model.ts";
 import { findingText } from "./cause-text.ts";
 import { PathSummary } from "./path-summary.tsx";
-import { Prose } from "./prose.tsx";
 import { type CaptureView, countText } from "./view.ts";
 
-const OPTION_PLACES = " That is an option of `meshwire stitch`, and of the start page of `meshwire web`.";
+/** With a doubt, the lab may differ from the real network. Real captures show what happened all the same. */
+const isUnsure = ({ verdict, stitched }: ReportPage): boolean => verdict.hasDoubts && stitched === undefined;
 
 interface FindingsProps {
-  readonly report: Report;
+  readonly report: ReportPage;
   readonly views: readonly CaptureView[];
   readonly selected: number;
   readonly onSelect: (finding: number) => void;
@@ -18,7 +18,7 @@ interface FindingsProps {
 
 export function Findings({ report, views, selected, onSelect }: FindingsProps) {
   const { findings } = report;
-  if (findings.length === 0) return <NoFindings report={report} />;
+  if (findings.length === 0) return null;
   const main = findings[Math.max(0, selected)];
   const lossy = requestCount(findings.filter((one) => connectionOf(views, one)?.outcome === "lossy"));
   const isUndecided = (one: Finding) =>
@@ -29,7 +29,10 @@ export function Findings({ report, views, selected, onSelect }: FindingsProps) {
     .filter(([, count]) => count > 0)
     .map(([label, count], i) => `${i === 0 ? countText(count, "request") : count} ${label}`);
   return (
-    <section class={failed === 0 ? "findings lossy" : "findings"} aria-labelledby="findings-title">
+    <section
+      class={failed === 0 || isUnsure(report) ? "findings lossy" : "findings"}
+      aria-labelledby="findings-title"
+    >
       <FindingView report={report} views={views} finding={main} />
       {findings.length > 1 && (
         <nav aria-label="Failed requests">
@@ -53,44 +56,16 @@ export function Findings({ report, views, selected, onSelect }: FindingsProps) {
   );
 }
 
-/** Shows what real captures leave undecided, and their clocks and links. */
-export function Measurements({ measurements, nextSteps, doubts }: NonNullable<Report["stitched"]>) {
+/** Shows where to capture next, and the clocks and links of real captures. */
+export function Measurements({ measurements, nextSteps }: NonNullable<Report["stitched"]>) {
+  if (measurements + nextSteps === "") return null;
   return (
     <section class="measurements">
       {nextSteps !== "" && <pre tabIndex={0}>{nextSteps}</pre>}
-      {doubts.map(({ what, remedy }) => (
-        <p key={what}>
-          <strong>Undecided:</strong> <Prose text={`${what}. To decide, ${remedy}.`} />
-          {remedy.includes("--") && <Prose text={OPTION_PLACES} />}
-        </p>
-      ))}
       <details>
-        <summary>Clocks, links and notes</summary>
+        <summary>Clocks and links</summary>
         <pre tabIndex={0}>{measurements}</pre>
       </details>
-    </section>
-  );
-}
-
-function NoFindings({ report }: { report: Report }) {
-  if (report.stitched?.doubts.length)
-    return (
-      <section class="findings lossy">
-        <h2>The captures do not decide whether a request failed.</h2>
-      </section>
-    );
-  const connections = report.captures.reduce((sum, { requests }) => sum + requests, 0);
-  const text =
-    connections > 0
-      ? `No request failed (${countText(connections, "connection")}).`
-      : report.captures.length > 0
-        ? "The capture contains no requests."
-        : "Nothing was captured.";
-  // Green would contradict the verdict above.
-  if (report.run !== undefined && report.run.verdict !== "true") return <section>{text}</section>;
-  return (
-    <section class="findings ok">
-      <h2>{text}</h2>
     </section>
   );
 }
@@ -110,7 +85,7 @@ function requestText(report: Report, views: readonly CaptureView[], finding: Fin
 }
 
 interface FindingProps {
-  readonly report: Report;
+  readonly report: ReportPage;
   readonly views: readonly CaptureView[];
   readonly finding: Finding;
 }
@@ -127,16 +102,19 @@ function FindingView({ report, views, finding }: FindingProps) {
         <code>{requestText(report, views, finding)}</code>
         {finding.count > 1 && <small>{finding.count} times</small>}
       </p>
-      <h2 id="findings-title">{explanation.headline}</h2>
+      <h2 id="findings-title">
+        {explanation.headline}
+        {isUnsure(report) && " (in the lab, not confirmed)"}
+      </h2>
       <p class="why">{explanation.why}</p>
       {finding.cause && command?.hint && <Hint {...command.hint} />}
       {hasCause && <PathSummary view={views[finding.capture]} connection={connection} />}
       {hasCause && <Rule view={views[finding.capture]} connection={connection} />}
-      {status !== 0 && output.trim() !== "" && <pre class="output">{tail(output)}</pre>}
+      {!report.isTrace && status !== 0 && output.trim() !== "" && <pre class="output">{tail(output)}</pre>}
       {connection !== undefined && (
-        <a class="to-map" href="#map">
+        <button type="button" class="to-map" onClick={() => document.getElementById("map")!.scrollIntoView()}>
           Show the path on the map
-        </a>
+        </button>
       )}
     </div>
   );

@@ -1,7 +1,8 @@
 /** Shows the answer of `check`: the table of the nodes, the reasons and the plan. The report and the site share it. */
 import type { ComponentChildren } from "preact";
-import type { ReportCheck } from "../model.ts";
-import { Prose, paragraphs } from "./prose.tsx";
+import type { PageVerdict, ReportCheck } from "../model.ts";
+import { paragraphs, withCode } from "./prose.tsx";
+import { Verdict } from "./verdict.tsx";
 
 function MeshTable({ labels, rows }: ReportCheck["table"]) {
   return (
@@ -32,31 +33,41 @@ function MeshTable({ labels, rows }: ReportCheck["table"]) {
   );
 }
 
-export function CheckAnswer({ check, children }: { check: ReportCheck; children?: ComponentChildren }) {
-  const { verdict, headline, table, entrances, reasons, summary, steps, remarks } = check;
+interface CheckProps {
+  readonly verdict: PageVerdict;
+  readonly check: ReportCheck;
+  readonly children?: ComponentChildren;
+}
+
+export function CheckAnswer({ verdict, check, children }: CheckProps) {
+  const { table, entrances, reasons, summary, steps, warnings } = check;
   return (
-    <section class={`answer ${verdict}`} aria-label="Answer">
-      <h2>
-        <Prose text={headline} />
-      </h2>
+    <Verdict of={verdict}>
       {table.rows.length > 1 && <MeshTable {...table} />}
       {paragraphs(entrances)}
       {reasons.length > 0 && <h3>Why</h3>}
-      {paragraphs(reasons)}
+      {reasons.map(({ text, script }) => [
+        paragraphs([text]),
+        script !== undefined && (
+          <div class="fix">
+            <pre>{script}</pre>
+          </div>
+        ),
+      ])}
       {summary.length > 0 && <h3>Plan</h3>}
       {paragraphs(summary)}
       <ol>
         {steps.map(({ title, script, isShort }, i) => (
           <li key={i}>
             <details class="fix" open={isShort}>
-              <summary>{title}</summary>
+              <summary>{withCode(title)}</summary>
               <pre>{script}</pre>
             </details>
           </li>
         ))}
       </ol>
       {children}
-      {paragraphs(remarks)}
-    </section>
+      {paragraphs(warnings)}
+    </Verdict>
   );
 }

@@ -30,7 +30,7 @@ function Result({ client }: { client: LabClient }) {
     );
   const again = <Button onClick={once(() => client.update({ check: null }))}>Check again</Button>;
   const isOld = checkedRevision !== revision;
-  const commands = check.kind === "checked" ? check.answer.commands : [];
+  const commands = check.kind === "checked" ? check.report.check!.commands : [];
   const apply = () => {
     client.post({ kind: "run", commands: [...commands, { machine: "lab", command: "wait 120s" }] });
     client.update({ check: null, progress: { done: 0, total: 1, text: "Applying the plan" } });
@@ -51,7 +51,9 @@ function Result({ client }: { client: LabClient }) {
       {check.kind === "failed" ? (
         [paragraphs([check.text]), buttons]
       ) : (
-        <CheckAnswer check={check.answer}>{buttons}</CheckAnswer>
+        <CheckAnswer verdict={check.report.verdict} check={check.report.check!}>
+          {buttons}
+        </CheckAnswer>
       )}
     </>
   );

@@ -1,6 +1,6 @@
 /** The page's side of a running lab: it owns the workers, and holds the state that the components show. */
 import type { ExplainProgress, Explanation } from "../../questions/explain/types.ts";
-import type { ReportCheck } from "../../report/model.ts";
+import type { ReportPage } from "../../report/model.ts";
 import type { FixQuery, LabStatus, PageMessage, WorkerMessage } from "../messages.ts";
 import type { LabSource, Work } from "../work.ts";
 import type { OpenWork } from "./storage.ts";
@@ -16,7 +16,7 @@ export type FixSearch =
 export type ClusterCheck =
   | { readonly kind: "searching"; readonly text: string }
   | { readonly kind: "failed"; readonly text: string }
-  | { readonly kind: "checked"; readonly answer: ReportCheck };
+  | { readonly kind: "checked"; readonly report: ReportPage };
 
 export interface LabState extends LabStatus {
   readonly work: Work;

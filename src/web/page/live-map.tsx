@@ -59,7 +59,7 @@ function MapAndRequest({ client, live: { request, capture } }: { client: LabClie
           view={view}
           selection={selection}
           hasFixedHeight
-          marks={check?.kind === "checked" ? check.answer.marks : undefined}
+          marks={check?.kind === "checked" ? check.report.check!.marks : undefined}
           onStep={(step) => select({ ...selection, step })}
         />
       </section>

@@ -1,9 +1,9 @@
 /** Shows the report of dropped files. Its script loads only then, so that the start page stays small. */
 import { render } from "preact";
-import type { Report } from "../../report/model.ts";
+import type { ReportPage } from "../../report/model.ts";
 
 /** Replaces the site by the report, until the user goes back. */
-export function showReport(report: Report): void {
+export function showReport(report: ReportPage): void {
   render(null, document.getElementById("page")!);
   history.pushState(null, "", "#report");
   addEventListener("hashchange", () => REPORT_FRAGMENTS.includes(location.hash) || location.reload());

@@ -12,7 +12,7 @@ import { STITCH } from "../../questions/stitch/question.ts";
 import { captureName } from "../../questions/stitch/stitch.ts";
 import { checkReport } from "../../report/check-report.ts";
 import { joined } from "../../report/frame-table.ts";
-import { stitchReport } from "../../report/stitch/report.ts";
+import { stitchPage } from "../../report/stitch/report.ts";
 import { decodeText } from "../../util/decode-text.ts";
 import { UsageError } from "../../util/errors.ts";
 import { unixText } from "../../util/plain-text.ts";
@@ -66,7 +66,7 @@ export function openFiles(dropped: readonly File[], stitchOptions: Given): Opene
   if (sources.some(isCapture))
     return {
       kind: "report",
-      report: stitchReport(answer(STITCH, { sources, dumps: undefined }, stitchOptions).stitched),
+      report: stitchPage(answer(STITCH, { sources, dumps: undefined }, stitchOptions)),
     };
   const files = sources.map(textOf);
   const byKind = Object.groupBy(files, ({ name, text }) => inputKind(name, text));

@@ -5,7 +5,7 @@ import { CHECK } from "../../questions/check.ts";
 import type { ExplainProgress } from "../../questions/explain/types.ts";
 import { EXPLAIN } from "../../questions/explain.ts";
 import { answer } from "../../questions/question.ts";
-import { reportCheck } from "../../report/check-report.ts";
+import { checkReport } from "../../report/check-report.ts";
 import type { LabStatus, PageMessage, Send } from "../messages.ts";
 import type { LabSource } from "../work.ts";
 import { openFiles } from "./dropped-files.ts";
@@ -64,10 +64,8 @@ function handle(message: PageMessage): void {
   } else if (message.kind === "check") {
     const progress = (text: string) => send({ kind: "check-progress", text });
     const subject = quietSubject(loadSource(message.lab), progress);
-    send({
-      kind: "checked",
-      answer: reportCheck(answer(CHECK, subject, {}, { progress }), subject.live.lab),
-    });
+    const found = answer(CHECK, subject, {}, { progress });
+    send({ kind: "checked", report: checkReport(subject.loaded!, subject.live.lab, found) });
   } else session?.handle(message);
 }
 

@@ -2,7 +2,9 @@
 
 import { Fragment, type JSX, render } from "preact";
 import { useState } from "preact/hooks";
+import type { PageVerdict } from "../../../report/model.ts";
 import { paragraphs } from "../../../report/page/prose.tsx";
+import { Verdict } from "../../../report/page/verdict.tsx";
 import { Drawing } from "../../sweep/page/drawing.tsx";
 import { plotted } from "../../sweep/page/plots.ts";
 import { Bars } from "./bars.tsx";
@@ -184,8 +186,10 @@ function AllFigures({ columns, sections }: BenchPageData): JSX.Element {
   );
 }
 
-function Benchmark(data: BenchPageData): JSX.Element {
-  const { file, command, overview, mainPlots, legend, curvePlots, backends, heading, sections, notes } = data;
+type Data = BenchPageData & { readonly verdict: PageVerdict };
+
+function Benchmark(data: Data): JSX.Element {
+  const { file, command, overview, mainPlots, legend, curvePlots, backends, heading, sections } = data;
   const distributions = curvePlots.filter(({ kind }) => kind === "distribution");
   const courses = curvePlots.filter(({ kind }) => kind !== "distribution");
   const withPlots = sections.filter(({ plots }) => plots.length > 0);
@@ -194,11 +198,10 @@ function Benchmark(data: BenchPageData): JSX.Element {
     <>
       <header>
         <h1>Benchmark of {file}</h1>
-        <p class={`verdict ${data.verdict.verdict}`}>{data.verdict.headline}</p>
-        {paragraphs(data.verdict.reasons)}
+        <Verdict of={data.verdict} />
       </header>
       <main>
-        <OverviewTable {...overview} remarks={[...overview.remarks, ...notes]} />
+        <OverviewTable {...overview} />
         {mainPlots.length > 0 && (
           <Plots title="The figures and their spread" plots={mainPlots} isBars={isBars} />
         )}
@@ -228,5 +231,5 @@ function Benchmark(data: BenchPageData): JSX.Element {
   );
 }
 
-const data = JSON.parse(document.getElementById("bench")!.textContent!) as BenchPageData;
+const data = JSON.parse(document.getElementById("bench")!.textContent!) as Data;
 render(<Benchmark {...data} />, document.getElementById("page")!);

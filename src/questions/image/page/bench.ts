@@ -1,6 +1,7 @@
 /** The image of a benchmark: the figures that differ between its set-ups, or else the samples. */
 
 import * as Plot from "@observablehq/plot";
+import type { PageVerdict } from "../../../report/model.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import {
   asBars,
@@ -14,7 +15,7 @@ import {
 import type { BenchPageData, FigurePlot, Overview, Point } from "../../bench/page/data.ts";
 import { tickText } from "../../sweep/page/plots.ts";
 import { namedRows } from "./rows.ts";
-import { BOLD, type LegendEntry, PANEL_WIDTH, Sheet, SOFT, textWidth } from "./sheet.ts";
+import { type LegendEntry, PANEL_WIDTH, Sheet, SOFT, textWidth } from "./sheet.ts";
 
 /** As in the table, a smaller spread is omitted. */
 const MIN_SPREAD = 0.01;
@@ -84,11 +85,9 @@ function equalFigures({ columns }: Overview): string {
   return `${columns[0].cells.length > 1 ? "Equal in all set-ups: " : ""}${texts.join("; ")}.`;
 }
 
-export function benchImage(data: BenchPageData): string {
-  const { file, command, verdict, overview, mainPlots, legend, curvePlots, heading, notes } = data;
-  const sheet = new Sheet(`Benchmark of ${file}`);
-  sheet.text(verdict.headline, { ...BOLD, ...(verdict.verdict === "false" && { fill: "var(--bad)" }) });
-  for (const text of verdict.reasons) sheet.text(text);
+export function benchImage(data: BenchPageData, verdict: PageVerdict): string {
+  const { file, command, overview, mainPlots, legend, curvePlots, heading } = data;
+  const sheet = new Sheet(`Benchmark of ${file}`, verdict);
   sheet.text(equalFigures(overview));
   sheet.gap();
   if (mainPlots.length > 0) addFigures(sheet, mainPlots);
@@ -104,7 +103,7 @@ export function benchImage(data: BenchPageData): string {
   sheet.gap();
   const hasSpread = mainPlots.some(({ points }) => points.some(isSpread));
   const conditions = heading.length > MAX_JOINED ? heading : [heading.join("; ")];
-  for (const text of [hasSpread ? SPREAD_KEY : "", ...overview.remarks, ...conditions, ...notes])
+  for (const text of [hasSpread ? SPREAD_KEY : "", ...overview.remarks, ...conditions])
     sheet.text(text, SOFT);
   sheet.gap();
   sheet.text(command, SOFT);

@@ -1,6 +1,7 @@
 /** The image of a load: the failed requests of each run, and the timeline of the worst one. */
 
 import * as Plot from "@observablehq/plot";
+import type { PageVerdict } from "../../../report/model.ts";
 import { endsTooSoon } from "../../load/chance.ts";
 import {
   type LoadReport,
@@ -102,11 +103,10 @@ function addRun(sheet: Sheet, run: LoadRun): void {
   addHistory(sheet, run);
 }
 
-export function loadImage(report: LoadReport): string {
-  const { file, verdict, heading, conditions, parameters, runs, conclusions, assumptions } = report;
+export function loadImage(report: LoadReport, verdict: PageVerdict): string {
+  const { file, heading, conditions, parameters, runs, conclusions, assumptions } = report;
   const ranked = worstFirst(runs);
-  const sheet = new Sheet(`Load on ${file}`);
-  sheet.text(verdict.headline, verdict.verdict === "false" ? { ...BOLD, ...BAD } : BOLD);
+  const sheet = new Sheet(`Load on ${file}`, verdict);
   sheet.text(heading, SOFT);
   sheet.gap();
   for (const text of conclusions.slice(0, MAX_LISTED)) sheet.text(text);
@@ -123,12 +123,6 @@ export function loadImage(report: LoadReport): string {
   sheet.text(runs.length > 1 ? `The worst run: ${name}` : name, { ...BOLD, "font-size": 15 });
   addRun(sheet, ranked[0]);
   sheet.gap();
-  const doubts = runs.flatMap((run) =>
-    run.doubts.map(
-      ({ what, remedy }) => `${run.ok ? "Caveat" : "Undecided"}: ${what}. To decide, ${remedy}.`,
-    ),
-  );
-  for (const text of new Set(doubts)) sheet.text(text);
   for (const text of [...assumptions, parameters, conditions]) sheet.text(text, SOFT);
   return sheet.toString();
 }

@@ -2,3 +2,4 @@
 
 export { benchImage } from "./bench.ts";
 export { loadImage } from "./load.ts";
+export { mapImage } from "./map.ts";

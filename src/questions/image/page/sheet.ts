@@ -1,6 +1,7 @@
 /** Lays out an image from top to bottom: paragraphs, legends and rows of charts. Lengths are in pixels. */
 
 import type { PlotOptions } from "@observablehq/plot";
+import type { PageVerdict } from "../../../report/model.ts";
 import { chartElement, SVG_NAMESPACE, SvgElement } from "./document.ts";
 
 export const SHEET_WIDTH = 880;
@@ -72,9 +73,11 @@ export class Sheet {
   private readonly elements: SvgElement[] = [];
   private y = 0;
 
-  constructor(title: string) {
+  constructor(title: string, { verdict, headline, reasons, remarks }: PageVerdict) {
     this.title = title;
     this.text(title, { ...BOLD, "font-size": 18 });
+    this.text(headline, { ...BOLD, ...(verdict === "false" && { fill: "var(--bad)" }) });
+    for (const text of [...reasons.slice(0, MAX_LINES), ...remarks]) this.text(text);
   }
 
   /** Adds a paragraph, unless it is empty. */
@@ -123,6 +126,14 @@ export class Sheet {
       this.elements.push(new SvgElement("g", { transform }, [chartElement(chart)]));
     }
     this.y += Math.max(...charts.map(({ height }) => height!));
+  }
+
+  /** Adds a drawing in the middle. One that is too wide shrinks. */
+  drawing(element: SvgElement, width: number, height: number): void {
+    const scale = Math.min(1, SHEET_WIDTH / width);
+    const transform = `translate(${(SHEET_WIDTH - scale * width) / 2},${this.y}) scale(${scale})`;
+    this.elements.push(new SvgElement("g", { transform }, [element]));
+    this.y += scale * height;
   }
 
   /** Returns the SVG file. */

@@ -2,8 +2,10 @@
 
 import { type JSX, render } from "preact";
 import { useRef, useState } from "preact/hooks";
+import type { PageVerdict } from "../../../report/model.ts";
 import { paragraphs, withCode } from "../../../report/page/prose.tsx";
 import { useSize } from "../../../report/page/use-size.ts";
+import { Verdict } from "../../../report/page/verdict.tsx";
 import { Drawing } from "../../sweep/page/drawing.tsx";
 import { plotted } from "../../sweep/page/plots.ts";
 import { endsTooSoon } from "../chance.ts";
@@ -189,19 +191,19 @@ function Loss({ remains, lines }: Recovery): JSX.Element {
   );
 }
 
-function Page(report: LoadPage): JSX.Element {
-  const { file, verdict, heading, conditions, parameters, runs, conclusions, assumptions, notes } = report;
+type Data = LoadPage & { readonly verdict: PageVerdict };
+
+function Page(report: Data): JSX.Element {
+  const { file, verdict, heading, conditions, parameters, runs, conclusions, assumptions } = report;
   const [run, show] = useState(worstFirst(runs)[0]);
   const box = useRef<HTMLDivElement>(null);
   const width = useSize(box).w;
-  const footnotes = [...notes.map((note) => `Note: ${note}`), ...assumptions, parameters, conditions];
+  const footnotes = [...assumptions, parameters, conditions];
   return (
     <>
       <header>
         <h1>Load on {file}</h1>
-        <p class={verdict.verdict === "false" ? "bad" : ""}>
-          <strong>{withCode(verdict.headline)}</strong>
-        </p>
+        <Verdict of={verdict} />
         <p class="soft">{heading}</p>
         {hasTable(runs) && (
           <section>
@@ -225,11 +227,6 @@ function Page(report: LoadPage): JSX.Element {
           )}
           {run.recovery?.state === "lost" && <Loss {...run.recovery} />}
           {paragraphs([...callTexts(run), ...outlookTexts(run)])}
-          {run.doubts.map(({ what, remedy }) => (
-            <p key={what}>
-              <strong>{run.ok ? "Caveat" : "Undecided"}:</strong> {withCode(`${what}. To decide, ${remedy}.`)}
-            </p>
-          ))}
           <div ref={box}>
             <Plots run={run} width={width} />
           </div>
@@ -244,5 +241,5 @@ function Page(report: LoadPage): JSX.Element {
   );
 }
 
-const data = JSON.parse(document.getElementById("load")!.textContent!) as LoadPage;
+const data = JSON.parse(document.getElementById("load")!.textContent!) as Data;
 render(<Page {...data} />, document.getElementById("page")!);

@@ -2,6 +2,8 @@
 
 import { type JSX, render } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import type { PageVerdict } from "../../../report/model.ts";
+import { Verdict } from "../../../report/page/verdict.tsx";
 import { groupBy } from "../../../util/group-by.ts";
 import { useWindowsShells } from "../../../util/user-shell.ts";
 import {
@@ -11,11 +13,12 @@ import {
   parametersText,
   replayCommand,
   type SweepResult,
-  tally,
 } from "../result.ts";
 import type { SweepPageData } from "./data.ts";
 import { Drawing } from "./drawing.tsx";
 import { type Axis, type Cell, heatMap, linePlot, valueOn } from "./plots.ts";
+
+type Data = SweepPageData & { readonly verdict: PageVerdict };
 
 const MAX_GROUPS = 20;
 
@@ -90,20 +93,6 @@ function useLayout(axes: readonly Axis[]): [(Axis | null)[], (place: number, axi
   return [layout, assign];
 }
 
-function Heading({ file, results }: SweepPageData): JSX.Element {
-  const { passed, judged, errors } = tally(results);
-  return (
-    <>
-      <h1>Sweep of {file}</h1>
-      <p>
-        {passed} of {judged} runs passed.
-        {errors > 0 &&
-          ` ${errors} more ended in an error or a timeout (!), which says nothing about the network.`}
-      </p>
-    </>
-  );
-}
-
 interface PlotsProps {
   readonly results: readonly SweepResult[];
   readonly layout: readonly (Axis | null)[];
@@ -147,7 +136,7 @@ function Plots({ results, layout, select }: PlotsProps): JSX.Element {
   );
 }
 
-function Sweep({ file, results }: SweepPageData): JSX.Element {
+function Sweep({ file, results, verdict }: Data): JSX.Element {
   const axes = useMemo(
     () => [
       ...axesOf(results),
@@ -165,7 +154,8 @@ function Sweep({ file, results }: SweepPageData): JSX.Element {
   return (
     <>
       <header>
-        <Heading file={file} results={results} />
+        <h1>Sweep of {file}</h1>
+        <Verdict of={verdict} />
         <p class="controls">
           {["Columns", "Rows", "Panels"].map((label, place) => (
             <Choice
@@ -199,5 +189,5 @@ function Sweep({ file, results }: SweepPageData): JSX.Element {
 }
 
 useWindowsShells(navigator.userAgent.includes("Windows"));
-const data = JSON.parse(document.getElementById("sweep")!.textContent!) as SweepPageData;
+const data = JSON.parse(document.getElementById("sweep")!.textContent!) as Data;
 render(<Sweep {...data} />, document.getElementById("page")!);

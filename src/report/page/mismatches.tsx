@@ -1,5 +1,5 @@
-/** Shows the verdict of a run, and each command whose output was not as expected. */
-import type { Mismatch, RunAnswer } from "../model.ts";
+/** Shows each command of a run whose output was not as expected. */
+import type { Mismatch } from "../model.ts";
 
 /** Further mismatches start collapsed, so that the map stays near. */
 const OPEN_MISMATCHES = 3;
@@ -17,13 +17,9 @@ function Diff({ diff, problem }: Mismatch) {
   );
 }
 
-export function RunVerdict({ verdict, headline, remarks, mismatches }: RunAnswer) {
+export function Mismatches({ mismatches }: { mismatches: readonly Mismatch[] }) {
   return (
-    <section class={`answer run ${verdict}`} aria-label="Verdict">
-      <h2>{headline}</h2>
-      {remarks.map((text) => (
-        <p key={text}>{text}</p>
-      ))}
+    <>
       {mismatches.some(({ diff }) => diff.length > 0) && (
         <small>Lines with - were expected, and lines with + were printed.</small>
       )}
@@ -35,6 +31,6 @@ export function RunVerdict({ verdict, headline, remarks, mismatches }: RunAnswer
           <Diff {...one} />
         </details>
       ))}
-    </section>
+    </>
   );
 }
