@@ -45,7 +45,7 @@ test.each<[string, string, (output: Output) => void]>([
   ],
   [
     "the remedy of a third party",
-    "No safe fix: ask the operator of isp",
+    "No fix: ask the operator of isp",
     (output) => printProblems([finding(cause("c", { ...FIX, thirdParty: "isp" }, FIX))], output),
   ],
   [

@@ -35,7 +35,7 @@ test("a correction that fails the gate loses its proof", () => {
   );
   expect([fault.proof, fault.remedies, others]).toEqual([undefined, [], []]);
   expect(fault).toMatchObject({
-    message: expect.stringMatching(/^Wrong: `old`\. No safe fix: .* connections from app to 10\.1\.0\.20/),
+    message: expect.stringMatching(/^Wrong: `old`\. No fix: .* connections from app to 10\.1\.0\.20/),
     correction: { present: "old", working: "new", isRejected: true },
     rejected: [
       { rule: "working-traffic", commands: [{ machine: "db", command: "iptables -A INPUT -j DROP" }] },

@@ -45,7 +45,7 @@ export function coverFailover(search: Search<Attempt>, request: Request): void {
     steps && search.tryOut([...fix.moves, { fault, remedy: { steps, effect: "admits" }, basis: "check" }]);
   const isCovered =
     wider?.verified && wider.harm === undefined && afterFailover(search, request, wider) === null;
-  const warning = `After a failover from ${master}, the request is not safe yet. ${fault.message}.`;
+  const warning = `After a failover from ${master}, the request fails again. ${fault.message}.`;
   // The smaller repairs would be preferred.
   for (const one of search.outcomes) if (one.verified && one.harm === undefined) search.outcomes.delete(one);
   search.outcomes.add(isCovered ? wider : { ...fix, notes: [...fix.notes, ...remarks([warning])] });

@@ -87,8 +87,8 @@ const rivalText = ({ code, machine, message }: Fault): string =>
 
 const candidateCause = ({ moves, harm }: Outcome, locate: (fault: Fault) => Fault): Cause => ({
   ...alternative(causeOf(withRejectedCorrection(locate(moves[0].fault)))),
-  doubt: `its correction is not safe: ${harm}`,
-  evidence: [`this correction is not safe: ${harm}`],
+  doubt: `its correction has a cost: ${harm}`,
+  evidence: [`this correction has a cost: ${harm}`],
 });
 
 // A cause is confirmed if its trial is a proof, it is the only explanation, and its object cannot be right as it is.
@@ -124,7 +124,7 @@ function doubtOf(
   if (rival !== undefined) return `${rivalPlace(rival)} works too`;
   if (!best.verified) return "the request still fails after a change against it";
   if (best.isUnmeasured) return "the effects of its fix were not examined";
-  if (!isProof(best)) return "the only change that cures the request is not safe";
+  if (!isProof(best)) return "the only change that cures the request has a cost";
   if (fault.needsProbes) return "it can be the result of blocked control traffic";
   if (fault.code === "rp-filter" && move.remedy.thirdParty !== undefined)
     return "a provider is right to drop a source of another network";
@@ -194,12 +194,12 @@ export function conclude<Tried extends Outcome>(
     };
   const rivals = rivalsOf(outcomes, moves);
   const { likelier, others } = candidatesOf(outcomes, best);
-  // Of two equally likely lines, the gate only shows which is safer to change.
+  // Of two equally likely lines, the gate only shows which is cheaper to change.
   const disputed = others.filter(({ moves: [{ fault }] }) =>
     fault.rivals?.some((rival) => faults.some((one) => isSameCause(one, rival))),
   );
   const competing = [...rivals, ...[...likelier, ...disputed].map((one) => one.moves[0].fault)];
-  const rejection = best.harm && `a change against this cause is not safe: ${best.harm}`;
+  const rejection = best.harm && `a change against this cause has a cost: ${best.harm}`;
   const tested = moves.flatMap((move, i): Cause[] => {
     const fault = locate(move.basis === "root" ? behind(move.fault, first[0]) : move.fault);
     if (move.basis !== "design" && move.basis !== "correction" && !isOwn(fault, i)) return [];

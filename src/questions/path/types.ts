@@ -140,7 +140,7 @@ export interface PathCheck extends Judgement {
   readonly path: PathLimits | null;
   /** Those that `explain` gives for the same connection. */
   readonly causes: readonly Cause[];
-  /** Its fix; null if the connection works, or if no harmless change helped. */
+  /** Its fix; null if the connection works, or if no change without a cost helped. */
   readonly fix: Fix | null;
   /** Why a connection that fails has no fix, as a clause. */
   readonly obstacle?: string;

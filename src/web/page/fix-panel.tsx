@@ -69,7 +69,7 @@ function Result({ client, summary, succeeded, fix, obstacle }: FixPanelProps & E
   if (fix === null)
     return (
       <p class="fix">
-        {obstacle !== undefined && `No safe fix: ${inPageTerms(obstacle, client)}. `}Follow the packet below.
+        {obstacle !== undefined && `No fix: ${inPageTerms(obstacle, client)}. `}Follow the packet below.
       </p>
     );
   const apply = ({ currentTarget }: { currentTarget: HTMLElement }) => {

@@ -13,7 +13,7 @@ const corrected = (name: string, fields: Partial<Fault> = {}) =>
   });
 const harmful = (...moves: Move[]): Outcome => ({ ...trial(...moves), harm: "it harms" });
 const partial = (one: Move, ...faults: Fault[]): Outcome => ({ ...trial(one), verified: false, faults });
-const REFUSED = "y? this correction is not safe: it harms";
+const REFUSED = "y? this correction has a cost: it harms";
 const RIVAL = "the command also works after a change against another cause, no-route on b: r";
 
 /** A suspected cause has a question mark before its evidence. */
@@ -54,7 +54,7 @@ test.each<[string, Outcome[], string[]]>([
   [
     "a harmful fix",
     [harmful(move(X), move(rule("y")))],
-    ["x a change against this cause is not safe: it harms", "y"],
+    ["x a change against this cause has a cost: it harms", "y"],
   ],
   [
     "a provider's source check",
@@ -82,12 +82,12 @@ test.each<[string, Outcome[], string[]]>([
   [
     "a harmful experiment beside a provider's rule",
     [harmful(move(X, "detector", { thirdParty: "a" }), move(rule("y"), "suspect"))],
-    ["x? a change against this cause is not safe: it harms", "y?"],
+    ["x? a change against this cause has a cost: it harms", "y?"],
   ],
   [
     "an experiment at a provider",
     [harmful(move(X, "suspect", { thirdParty: "a" }))],
-    ["x? a change against this cause is not safe: it harms"],
+    ["x? a change against this cause has a cost: it harms"],
   ],
   [
     "a dispute about one of two moves",

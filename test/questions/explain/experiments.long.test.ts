@@ -120,7 +120,7 @@ test("withholds a change that works but forwards every port", () => {
     curl("203.0.113.1"),
   );
   expect(fix).toBeNull();
-  expect(causes[0].evidence.at(-1)).toMatch(/is not safe: it also exposes another service, 5432/);
+  expect(causes[0].evidence.at(-1)).toMatch(/has a cost: it also exposes another service, 5432/);
 });
 
 test("admits the replies of all connections, and lists what that opens", () => {
@@ -315,7 +315,7 @@ test("withholds a change that closes a working connection", () => {
   ];
   const { causes, fix } = explain(lines, "out", curl("203.0.113.1"));
   expect(fix).toBeNull();
-  expect(causes[0].evidence.at(-1)).toMatch(/is not safe: it closes 81\/tcp/);
+  expect(causes[0].evidence.at(-1)).toMatch(/has a cost: it closes 81\/tcp/);
 });
 
 test("warns if a fix repairs the replies of only one port", () => {

@@ -92,7 +92,7 @@ test.each<[string, string, Partial<Explanation>]>([
   ],
   ["a correction without a line", "present: 81 corrected: 80", { causes: [CORRECTED], fix: FIX }],
   ["a failure with status 0", "exits with status 0, but a request fails", { causes: [CAUSE], status: 0 }],
-  ["advice", "No safe fix: nothing helps. Not tried: ask.", { causes: [{ ...CAUSE, advice: "ask" }] }],
+  ["advice", "No fix: nothing helps. Not tried: ask.", { causes: [{ ...CAUSE, advice: "ask" }] }],
   [
     "a doubt beside a failure",
     "warning: a step is missing",

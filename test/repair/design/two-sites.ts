@@ -152,4 +152,4 @@ export const changeLines = ({ title, steps, note }: Change): string[] => [
 ];
 
 export const addressNoteFor = (names: string): string =>
-  `This assumes that the gateway of ${names} keeps its public address. If it does not, admit its provider's range. Only WireGuard's port is safe to open to all.`;
+  `This assumes that the gateway of ${names} keeps its public address. If it does not, admit its provider's range. Open only WireGuard's port to all.`;

@@ -120,7 +120,7 @@ describe("the fixes of dumped hosts", () => {
       tried(80, { ...WORKS, steps: onDb("-R INPUT 1 -p tcp --dport 81 -j DROP") }, foreign),
     ).toMatchObject({
       message:
-        'closed. No safe fix: the change "On db, change the firewall rules" would work, but it closes 81/tcp of 10.1.0.20 from 10.1.0.10',
+        'closed. No fix: the change "On db, change the firewall rules" would work, but it closes 81/tcp of 10.1.0.20 from 10.1.0.10',
       rejected: [{ rule: "working-traffic" }],
       remedies: [foreign],
     });

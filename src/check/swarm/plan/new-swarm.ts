@@ -23,7 +23,7 @@ const SHELL_SYNTAX = /[;&|<>$`\n]/;
 /** A plan is printed and stored, so it repeats no command that may hold a credential. */
 const CREDENTIAL = /\s(-[dqt]*e|--env)|pass|secret|token|key|auth|:\/\/\S*@/i;
 
-/** Returns the steps that create the swarm's objects again, or null if the lab's commands cannot safely be repeated. */
+/** Returns the steps that create the swarm's objects again, or null if the lab's commands cannot be repeated. */
 export function creationsOf(members: readonly Member[], history: readonly PastCommand[]): Step[] | null {
   const steps: Step[] = [];
   for (const { machine, text, status } of history) {
@@ -50,7 +50,7 @@ export function newSwarmObstacle(swarm: SwarmState, creations: readonly Step[] |
   const adrift = [...services.values()].find((service) => !isPinned(swarm, service));
   if (adrift !== undefined) return `the tasks of ${adrift.spec.name} could then start away from their data`;
   return creations === null
-    ? "the lab's commands cannot safely be repeated to restore its services"
+    ? "the lab's commands cannot be repeated to restore its services"
     : undefined;
 }
 

@@ -412,7 +412,7 @@ describe("a new swarm", () => {
 
   test.each([
     [{}, [], undefined],
-    [{}, null, "cannot safely be repeated"],
+    [{}, null, "cannot be repeated"],
     [{ secrets: { size: 1 } }, [], "all secrets"],
     [{ cluster: { unlockKey: "a" } }, [], "unlock key"],
   ])("with %j and the commands %j has the obstacle: %s", (keys, creations, part) => {
