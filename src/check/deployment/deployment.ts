@@ -1,6 +1,7 @@
 /** What the plan of `meshwire check` needs from an orchestrator: its intended nodes, their traffic, and how to change them. */
 
 import type { PlanStep, Step } from "../../inspect/fix/remedy.ts";
+import type { ShellCode } from "../../inspect/fix/shell-function.ts";
 import type { Premises } from "./facts.ts";
 
 /** The addresses of a node, as int32 values. */
@@ -67,6 +68,23 @@ export interface Flow {
   readonly isTemporary?: true;
 }
 
+/** In this environment variable, the operator names the services whose volumes a plan may delete. */
+export const DISCARD_VARIABLE = "MESHWIRE_DISCARD";
+
+export interface Discard {
+  readonly service: string;
+  /** The command that saves its data, in which `ID` stands for its container. Absent for an unknown image. */
+  readonly backup?: string;
+}
+
+/** Stops a plan before its first change if it could delete a volume that the operator has not given up. */
+export interface Protection {
+  /** The test of each machine that needs one. */
+  readonly guards: ReadonlyMap<string, ShellCode>;
+  /** The names that a trial gives up, because a lab has no data to lose. */
+  readonly names: readonly string[];
+}
+
 /** One numbered item of a plan. */
 export interface Change {
   /** An instruction in the operator's terms, without a final full stop. */
@@ -87,8 +105,8 @@ export interface Change {
   readonly isStatic?: true;
   /** The keys of {@link Deployment.contents} that it is known to delete. */
   readonly loses?: readonly string[] | undefined;
-  /** The directory in which it first saves a copy of those. */
-  readonly savesTo?: string;
+  /** The services whose volumes the plan deletes. */
+  readonly discards?: readonly Discard[];
   /** Its kind of step, as a noun phrase such as "the options of k3s", if that never ran on the real program. */
   readonly unproven?: string | undefined;
   /** What to install first, or how to tell that it worked, in sentences. */
@@ -153,8 +171,9 @@ export interface Deployment {
   unpinned(): string[];
   /** Returns the keys of `contents` for data that ends with its task or with its node's membership, such as an anonymous volume. */
   fleeting?(): string[];
-  /** Returns the changes that start a plan: they name the data that its other changes endanger, and save what those lose. */
+  /** Returns the changes that start a plan: they name the data that its other changes endanger. */
   safeguards?(changes: readonly Change[]): Change[];
+  protection?(changes: readonly Change[]): Protection;
   /** Returns why no safe commands lead to a layout, and the design, in sentences; undefined if `move` has such commands. */
   refusal?(layout: Layout): string | undefined;
   /** Returns what the commands of a plan assume about the real cluster. */

@@ -348,6 +348,8 @@ export interface PlanStep extends Step {
   readonly entry?: string;
   /** Later steps write `<NAME>` for the output of this one, which only a run can tell. */
   readonly binds?: string;
+  /** The variables that a trial sets in place of the operator, as a line of the shell. */
+  readonly trialVariables?: string;
   /** It tests the result of the whole plan, so a trial runs it only once its own checks have passed. */
   readonly isFinal?: true;
 }

@@ -42,7 +42,7 @@ export function isLocal({ type, source, readOnly, options }: Mount): boolean {
 export const hasLocalData = ({ spec }: ServiceObject): boolean =>
   (spec.task.mounts ?? []).some(isLocal) && spec.replicas !== null && spec.job === undefined;
 
-export function pathInRelease(image: string, declared: string): string {
+function pathInRelease(image: string, declared: string): string {
   const isOld = Number(/:(\d+)[^/]*$/.exec(image.split("@")[0])?.[1]) < POSTGRES_PARENT_SINCE;
   return isOld ? declared : declared.replace(/(?<=postgresql)\/data$/, "");
 }

@@ -1,6 +1,6 @@
 /** Writes a plan as a POSIX script, which runs on the operator's computer and calls the machines with ssh. */
 
-import type { Leftovers } from "../../check/deployment/deployment.ts";
+import { DISCARD_VARIABLE, type Discard, type Leftovers } from "../../check/deployment/deployment.ts";
 import { COUNT, COUNTED, SEND } from "../../check/deployment/port-probes.ts";
 import { entered, type PlanStep, type Step } from "../../inspect/fix/remedy.ts";
 import { type ShellFunction, withCallees } from "../../inspect/fix/shell-function.ts";
@@ -16,6 +16,7 @@ import { AWAIT_PORT, GATEWAY_WAIT_S, LIMIT_S, RUNNER, START } from "../../repair
 import { aligned } from "../../util/aligned.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { wrap } from "../../util/wrap.ts";
+import { discardLines } from "./discards.ts";
 import { type Handover, isManual, type Script, type ScriptItem } from "./script.ts";
 import { disruptionText } from "./table.ts";
 
@@ -27,7 +28,7 @@ const commentOf = (text: string): string[] =>
 const HEADER = [
   "This script applies a plan of `meshwire check`. Run it with sh on a computer that reaches each machine with ssh, as root or as a user whose sudo needs no password.",
   "It stops at the first command that fails, and you can stop it with Ctrl-C. A further run skips the changes that are in place, and repeats the tests and settings that later steps need.",
-  `MESHWIRE_SSH replaces the command ssh. MESHWIRE_WAIT is the longest wait for a change on a gateway (default: ${GATEWAY_WAIT_S} s). MESHWIRE_LIMIT is the longest time for a command (default: ${LIMIT_S.usual} s, or ${LIMIT_S.slow} s for updates and copies).`,
+  `MESHWIRE_SSH replaces the command ssh. MESHWIRE_WAIT is the longest wait for a change on a gateway (default: ${GATEWAY_WAIT_S} s). MESHWIRE_LIMIT is the longest time for a command (default: ${LIMIT_S.usual} s, or ${LIMIT_S.slow} s for updates and copies). ${DISCARD_VARIABLE} names the services whose anonymous volumes the plan may delete.`,
   "The function `plan` has the steps. `on MACHINE` runs its further arguments there, or the lines up to END, and `ask` keeps their output. A further run repeats a `check`, makes an `ensure` again if it is gone, and skips a `once`. `until` names the later command that makes one obsolete. The functions that the machines call follow in `library`.",
 ];
 
@@ -241,8 +242,17 @@ function endingLines({ machines, plan, items, notes }: Script): string[] {
   ];
 }
 
+/** Stops before the first login, unless the operator has named each service. */
+const consentLines = (discards: readonly Discard[]): string[] => [
+  ...folded(`for name in ${command(...discards.map(({ service }) => service))}; do`),
+  '  case ",$discard," in *",$name,"*) continue ;; esac',
+  `  ${saying([...discardLines(discards), "This run has changed nothing."])} >&2`,
+  "  exit 1",
+  "done",
+];
+
 export function scriptText(script: Script): string {
-  const { machines, items, disruptions } = script;
+  const { machines, items, disruptions, discards } = script;
   const testsPorts = items.some(({ handover }) => handover?.tests.length);
   const writer = new Writer(items);
   const warning = (): string[] => [
@@ -265,7 +275,11 @@ export function scriptText(script: Script): string {
       "  esac",
       "}",
     ],
-    ["plan() {", ...(disruptions.length === 0 ? [] : warning())],
+    [
+      "plan() {",
+      ...(discards === undefined ? [] : consentLines(discards)),
+      ...(disruptions.length === 0 ? [] : warning()),
+    ],
     ...items.map((item, i) => writer.item(item, i + 1)),
     [...endingLines(script), "}"],
     outageLines(items),

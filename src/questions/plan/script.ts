@@ -1,6 +1,6 @@
 /** Turns a verified plan into the parts of its script, and tries what the script adds to it. script-text.ts writes them. */
 
-import type { Change, Flow } from "../../check/deployment/deployment.ts";
+import type { Change, Discard, Flow } from "../../check/deployment/deployment.ts";
 import { isKind, RULE_KINDS, type Step } from "../../inspect/fix/remedy.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -31,6 +31,7 @@ export interface Script {
   readonly plan: string;
   readonly items: readonly ScriptItem[];
   readonly disruptions: readonly string[];
+  readonly discards?: readonly Discard[] | undefined;
   readonly notes: readonly string[];
 }
 
@@ -93,12 +94,14 @@ export function scriptOf(
   const nodes = mesh.nodes.map(({ name }) => name);
   const hasDumps = nodes.some((name) => isDumped(lab, name));
   const hasGuards = changes.some(({ opensJournal }) => opensJournal);
-  const [whole] = hasGuards ? [changes] : withGuards(lab, nodes, null, [changes]);
+  const trial = new Trial(loaded);
+  const [whole] = hasGuards
+    ? [changes]
+    : withGuards(lab, nodes, null, [changes], trial.deployment()?.protection?.(changes));
   // A script stops at a failure, so it needs none of the tests that precede the deletion of a typed plan's records.
   const all = whole.filter(({ endsJournal }) => !endsJournal);
   const [comparison, opening] = all;
   const machines = comparison.steps.map(({ machine }) => machine);
-  const trial = new Trial(loaded);
   const items = triedItems(trial, all, machines, hasDumps);
   const last = retests(trial, { findings, duties }, nodes);
   return {
@@ -106,6 +109,7 @@ export function scriptOf(
     plan: opening.opensJournal!,
     items: [...items, ...last.changes],
     disruptions: plan.disruptions,
+    discards: plan.discards,
     notes: [...plan.notes, ...(items.length < all.length ? [UNTESTED_OVERLAY] : []), ...last.notes],
   };
 }

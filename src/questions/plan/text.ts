@@ -13,6 +13,7 @@ import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { commandText, continuedLines, rejectionLines } from "../cause-text.ts";
 import { printDuties, printProbes } from "../check-text.ts";
 import type { Output } from "../output.ts";
+import { discardLines } from "./discards.ts";
 import {
   BREAKS,
   costText,
@@ -237,6 +238,7 @@ function bodyLines(answer: Assessed, detail: Detail): string[] {
   const doubtLines = linesOf(formatDoubts(shown)).slice(0, -1);
   const startsWithDoubts = verdict === "undecided" && answer.reasons.length > 0;
   return [
+    ...(plan.discards === undefined ? [] : [...discardLines(plan.discards), ""]),
     ...(startsWithDoubts ? [...doubtLines, ""] : []),
     ...reasonLines(answer, detail),
     ...(plan.status === "verified" ? planLines(plan, detail) : adviceLines(plan, verdict)),

@@ -25,7 +25,7 @@ export const isPlan = (moves: readonly Move[]): boolean =>
 const touchesCluster = (moves: readonly Move[]): boolean =>
   stepsOf(moves).some((one) => isKind(one, "workload", "daemon"));
 
-/** Names the volumes that a fix loses with their tasks, in sentences. A plan names them itself, and saves them. */
+/** Names the volumes that a fix loses with their tasks, in sentences. A plan names them itself. */
 export function lossNotes(before: () => Deployment | null, trial: Trial, moves: readonly Move[]): string[] {
   const deployment = !isPlan(moves) && touchesCluster(moves) ? before() : null;
   const keys = deployment?.fleeting?.() ?? [];

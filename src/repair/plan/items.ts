@@ -47,7 +47,7 @@ const UNPROVEN: Partial<Record<StepKind, string>> = {
   nft: "the rules for nftables",
   firewalld: "the rules for firewalld",
   module: "loading a module",
-  interface: "configuring an interface",
+  interface: "changing the MTU or another setting of a NIC or bridge",
   entry: "replacing neighbour or conntrack entries",
   wireguard: "changing a WireGuard peer",
   ipsec: "changing IPsec",
@@ -75,7 +75,7 @@ export const closedSteps = (moves: readonly Move[]): PlanStep[] => [
   ...closingsOf(moves).flatMap(({ steps }) => steps),
 ];
 
-/** Returns the moves of a plan, the first of which compares the cluster and saves endangered data, and the last of which closes ports and makes all steps permanent. `lab` is the one before the plan. */
+/** Returns the moves of a plan, the first of which compares the cluster and names endangered data, and the last of which closes ports and makes all steps permanent. `lab` is the one before the plan. */
 export function completedPlan(lab: Lab, deployment: Deployment | null, tried: readonly Move[]): Move[] {
   const moves = withPrelude(deployment, tried);
   const ending = [...closingsOf(moves), ...lastingChanges(lab, closedSteps(moves))];
@@ -125,13 +125,9 @@ export function planItems(moves: readonly Move[]): PlanItem[] {
 
 /** Returns what moves delete, as clauses that follow "it". */
 export const lossClauses = (moves: readonly Move[]): string[] =>
-  changesOf(moves).flatMap(({ loses = [], savesTo }) => {
-    if (loses.length === 0) return [];
-    const lost = distinct(loses).join(", ");
-    return savesTo === undefined
-      ? `loses ${lost}`
-      : `copies ${lost} to ${savesTo} and then deletes the original, so you must restore that copy yourself`;
-  });
+  changesOf(moves).flatMap(({ loses = [] }) =>
+    loses.length === 0 ? [] : `loses ${distinct(loses).join(", ")}`,
+  );
 
 /** Returns what a trial in the lab cannot prove about moves, and where to get the values of their placeholders, in sentences. */
 export function caveatsOf(moves: readonly Move[]): string[] {

@@ -1,5 +1,6 @@
 /** The answer of `check` for a cluster, as plain JSON. */
 
+import type { Discard } from "../../check/deployment/deployment.ts";
 import type { DutyResult } from "../../check/duties/duty-list.ts";
 import type { PathCoverage } from "../../check/observed/types.ts";
 import type { ReachChange } from "../../inspect/reach/types.ts";
@@ -78,6 +79,8 @@ export interface Plan {
   readonly isOutageOptional?: true;
   /** What the commands delete, such as `the config nginx`. */
   readonly losses: readonly string[];
+  /** The services whose volumes the commands delete. They stop unless `MESHWIRE_DISCARD` names each. Absent if there are none. */
+  readonly discards?: readonly Discard[];
   /** The checked commands of the lab file that no longer give their expected result after the plan. */
   readonly breaks: readonly FixCommand[];
   /** The connections from machines outside the cluster that work only after the plan. */

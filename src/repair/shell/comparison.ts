@@ -1,6 +1,6 @@
 /** Writes the read-only commands that confirm each machine's identity, and compare a real cluster with its lab. */
 
-import type { Change } from "../../check/deployment/deployment.ts";
+import { type Change, DISCARD_VARIABLE, type Protection } from "../../check/deployment/deployment.ts";
 import type { Assumed, Facts, Premises } from "../../check/deployment/facts.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
@@ -180,7 +180,13 @@ export class Comparison {
   }
 
   /** Returns the first change of a plan that has these steps. */
-  first(lab: Lab, journal: Journal, machines: readonly string[], steps: readonly Step[]): Change {
+  first(
+    lab: Lab,
+    journal: Journal,
+    machines: readonly string[],
+    steps: readonly Step[],
+    protection?: Protection,
+  ): Change {
     const { premises } = this;
     const needs = machines.map((name) => [
       installed("flock"),
@@ -195,16 +201,31 @@ export class Comparison {
     );
     const stepOn = (machine: string, i: number): PlanStep => {
       const calls = [...this.functionsOn(machine, premises?.isLate === false), prerequisites];
-      return journal.inquiry(machine, nameTest(lab, machine), {
-        statements: [
-          [command(HAS_ADDRESSES.name, ...addressesOf(lab, machine)), ...calls.map(({ name }) => name)].join(
-            "; ",
-          ),
-          ...tests[i].filter((test) => !common.includes(test)),
-          command(CONCLUDE.name, machine),
-        ],
-        uses: [HAS_ADDRESSES, ...needs[i].flatMap(({ uses = [] }) => uses), ...calls, CONCLUDE],
-      });
+      const guard = protection?.guards.get(machine);
+      // A further run may follow days later, so it looks for volumes again.
+      const always = [nameTest(lab, machine), ...(guard === undefined ? [] : [guard])];
+      const inquiry = journal.inquiry(
+        machine,
+        {
+          statements: always.flatMap(({ statements }) => statements),
+          uses: always.flatMap(({ uses = [] }) => uses),
+        },
+        {
+          statements: [
+            [
+              command(HAS_ADDRESSES.name, ...addressesOf(lab, machine)),
+              ...calls.map(({ name }) => name),
+            ].join("; "),
+            ...tests[i].filter((test) => !common.includes(test)),
+            command(CONCLUDE.name, machine),
+          ],
+          uses: [HAS_ADDRESSES, ...needs[i].flatMap(({ uses = [] }) => uses), ...calls, CONCLUDE],
+        },
+      );
+      return {
+        ...inquiry,
+        ...(guard && { trialVariables: `${DISCARD_VARIABLE}=${protection!.names.join()}` }),
+      };
     };
     return {
       title: `Compare the ${premises === null ? "machines" : "cluster"} with the lab, and stop if they differ`,

@@ -1,6 +1,6 @@
 /** Surrounds a plan with its comparison, its journal and its last test. */
 
-import type { Change, Deployment } from "../../check/deployment/deployment.ts";
+import type { Change, Deployment, Protection } from "../../check/deployment/deployment.ts";
 import { commandsOf, isForConsole, isKind, lastingUntil, type PlanStep } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { distinct } from "../../util/group-by.ts";
@@ -16,8 +16,8 @@ const disrupts = ({ disruption, steps }: Change): boolean =>
   disruption !== undefined || steps.some((one) => isKind(one, "daemon"));
 
 /** Such a step relies on its journal, which alone runs its guard and its test of completion. */
-const needsGuards = ({ disruption, steps }: Change): boolean =>
-  disruption !== undefined || steps.some(({ guard, done }) => (guard ?? done) !== undefined);
+const needsGuards = ({ disruption, discards, steps }: Change): boolean =>
+  (disruption ?? discards) !== undefined || steps.some(({ guard, done }) => (guard ?? done) !== undefined);
 
 /** The operator may take days over a gateway or a failed test, so the first change to the cluster compares again, and so does each disruption. */
 function comparedAgain(
@@ -50,6 +50,7 @@ export function withGuards(
   nodes: readonly string[],
   deployment: Deployment | null,
   groups: Groups,
+  protection: Protection | undefined = deployment?.protection?.(groups.flat()),
 ): Groups {
   const own = groups.flat();
   const comparison = new Comparison(deployment && askedInLab(lab, deployment.premises(own)));
@@ -68,7 +69,7 @@ export function withGuards(
   ]);
   const journal = new Journal((hashString(identity) >>> 0).toString(16), machines, own.some(disrupts));
   const recorded = journal.recorded(changes);
-  const start = [comparison.first(lab, journal, machines, steps), journal.opening()];
+  const start = [comparison.first(lab, journal, machines, steps, protection), journal.opening()];
   const result = groups.map(({ length }) => recorded.splice(0, length));
   result[0].unshift(...start);
   result.at(-1)!.push(...recorded, journal.ending());

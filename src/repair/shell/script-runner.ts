@@ -1,5 +1,6 @@
 /** The fixed functions of a plan's script that run on the operator's computer. */
 
+import { DISCARD_VARIABLE } from "../../check/deployment/deployment.ts";
 import { NEW } from "./journal-functions.ts";
 
 /** The time limits of a command, and of one that waits for tasks or copies data, in seconds. */
@@ -30,7 +31,7 @@ continue_at() {
 stop() {
   say "" "$@" "The plan has stopped." >&2
   outage >&2
-  say "To go on with it, run: sh $0" >&2
+  say "To go on with it, run: ${$}{discard:+${DISCARD_VARIABLE}=$discard }sh $0" >&2
   exit 1
 }
 
@@ -73,7 +74,7 @@ call() {
   shell="timeout -k 10 $seconds sh"
   commands=$(for line in "$@"; do if [ "$line" = - ]; then cat; else say "$line"; fi; done)
   output=$(
-    say "$functions" "run=$run" "(" "$commands" ") </dev/null || exit 1" |
+    say "$functions" "run=$run ${DISCARD_VARIABLE}=$discard" "(" "$commands" ") </dev/null || exit 1" |
       connect "$(host_of "$machine")" "if [ \"\$(id -u)\" = 0 ]; then $shell; else sudo -n $shell; fi"
   )
 }
@@ -129,6 +130,7 @@ export const START: string = `set -u
 current=0 reached=0 limit=${LIMIT_S.usual} run=$$.$(date +%s)
 is_openssh || say "Note: MESHWIRE_SSH logs in for each command, which ufw limit would block." \\
   "Let it share its connections, as ControlMaster and ControlPersist do for ssh."
+discard=$(printf %s "${$}{${DISCARD_VARIABLE}:-}" | tr -cs 'A-Za-z0-9_.-' ,)
 functions=$(library)
 sockets=$(mktemp -d /tmp/meshwire.XXXXXX) || exit
 trap disconnect EXIT

@@ -131,6 +131,7 @@ export class Trial {
     const [{ command: typed }] = trialCommandsOf({ steps: [step] });
     this.applied.set(step, { machine, command: this.bound(printed) });
     if (machine !== "lab") live.lab.wait(loaded.paceNs);
+    if (step.trialVariables !== undefined) live.shell(machine, step.trialVariables);
     const files = isKind(step, "file", "wireguard") ? this.filesOf(machine) : null;
     const { status, stdout, text } = live.shell(machine, withSubstituteKeys(this.lab, this.bound(typed)));
     if (files !== null) this.noteReplaced(machine, files, typed);

@@ -136,51 +136,37 @@ describe("the data of tasks", () => {
   const create = (name: string, options: string): string =>
     `n1$ docker service create -d --name ${name} ${options}`;
 
-  test("that a rejoin loses is named, and saved first", () => {
+  test("that a rejoin loses is named first", () => {
     const trial = swarm(`${create("anon", "--constraint node.hostname==n2 --mount dst=/d busybox sleep 9999")}
 ${create("safe", "--constraint node.hostname==n1 --mount dst=/d whoami")}
 ${create("pg", "--constraint node.hostname==n2 -e POSTGRES_PASSWORD=x postgres:16")}
 ${create("named", "--constraint node.hostname==n2 --mount src=kept,dst=/data redis")}
 ${create("agent", "--mode global --mount 'src=a-{{.Node.ID}},dst=/d' whoami")}`);
-    sh(trial, "docker exec $(docker ps -q -f name=anon) sh -c 'echo mine >/d/file'", "n2");
     const deployment = trial.deployment()!;
     const present = presentLayout(deployment);
     const addresses = new Map([...present.addresses, ["n2", onNew(deployment).addresses.get("n2")!]]);
     const move = deployment.move({ ...present, addresses }, () => true);
-    const [backup] = deployment.safeguards!(move);
-    expect(backup.loses!.toSorted()).toEqual([
+    const [record] = deployment.safeguards!(move);
+    expect(record.loses!.toSorted()).toEqual([
       "the data of agent on n2 in /d",
       "the data of anon.1 in /d",
       "the data of pg.1 in /var/lib/postgresql/data",
     ]);
-    expect(lossesAfter(trial, () => [backup, ...move])).toEqual(backup.loses);
-    expect(sh(trial, "tar -xOf /var/backups/volumes/anon-d.*/volume.tar d/file", "n2")).toBe("mine\n");
+    expect(lossesAfter(trial, () => [record, ...move])).toEqual(record.loses);
+    expect(record.discards).toEqual([
+      { service: "anon" },
+      { service: "pg", backup: expect.stringContaining("pg_dumpall") },
+      { service: "agent" },
+    ]);
   });
 
-  test("is saved again by a further run, as long as the same task runs", () => {
-    const trial = swarm(create("anon", "--constraint node.hostname==n2 --mount dst=/d busybox sleep 9999"));
-    const deployment = trial.deployment()!;
-    const [backup] = deployment.safeguards!(deployment.move(onNew(deployment), () => true));
-    const repeated = backup.steps.filter(({ restsOn }) => restsOn?.length === 0);
-    const saved = () =>
-      sh(
-        trial,
-        "for f in /var/backups/volumes/*/volume.tar; do tar -tf $f; done | grep -c late || true",
-        "n2",
-      );
-    expect(trial.apply(backup.steps)).toBeNull();
-    sh(trial, "docker exec $(docker ps -q -f name=anon) touch /d/late", "n2");
-    expect([saved(), trial.apply(repeated), saved()]).toEqual(["0\n", null, "1\n"]);
-    sh(trial, "docker service scale anon=0; sleep 15");
-    expect([trial.apply(repeated), saved()]).toEqual([null, "1\n"]);
-  });
-
-  test("cannot be saved once the task is gone, and the step then fails", () => {
-    const trial = swarm(create("anon", "--constraint node.hostname==n2 --mount dst=/d whoami"));
-    const deployment = trial.deployment()!;
-    const [backup] = deployment.safeguards!(deployment.move(onNew(deployment), () => true));
-    sh(trial, "docker service scale anon=0; sleep 15");
-    expect(trial.apply(backup.steps)).not.toBeNull();
+  test("on a node that the managers have lost is named, whatever reconnects it", () => {
+    const trial = swarm(`${create("cache", "--constraint node.hostname==n2 redis; sleep 5")}
+n2$ iptables -A OUTPUT -p tcp --dport 2377 -j DROP; sleep 60`);
+    expect(trial.deployment()!.safeguards!([])).toMatchObject([
+      { loses: ["the old data of cache on n2"], discards: [{ service: "cache" }] },
+    ]);
+    expect([...trial.deployment()!.protection!([]).guards.keys()]).toEqual(["n2"]);
   });
 
   test("that no constraint can hold, and the stopped services, are among the disruptions", () => {

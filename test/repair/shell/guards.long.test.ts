@@ -89,10 +89,6 @@ describe("the comparison", () => {
     ],
     ["n1$ true", "the cluster has a task that does not run, of api"],
     ["n1$ docker node promote n2", "the lab has the worker n2 (active)"],
-    [
-      "n1$ docker service update -q --mount-add dst=/a web",
-      "the cluster has an anonymous volume at /a of web",
-    ],
   ])("stops after %s", (line, difference) => {
     expect(sh(line).status).toBe(0);
     const results = paste(changes.slice(0, 1));
@@ -112,6 +108,26 @@ describe("the comparison", () => {
     sh("n1$ docker service rm files");
     sh(create(""));
     expect(errors()).toContain("Only the lab has a remote volume at /s of files\n");
+  });
+
+  test("stops at each anonymous volume, until its service or container is named", () => {
+    const { sh, paste, changes } = start(
+      "n1$ docker service create -d --name old --constraint node.hostname==n2 --mount dst=/o whoami; sleep 5",
+      "n1$ docker service update -q --mount-rm /o old",
+      "n2$ docker run -d --name kept -v /k whoami",
+    );
+    sh("n2$ docker run -d --rm --name tool -v /t whoami");
+    const volumes = (names: string) => {
+      sh(`n2$ MESHWIRE_DISCARD='${names}'`);
+      const results = paste(changes.slice(0, 2));
+      const hasRecords = sh("n1$ ls /var/lib/meshwire/*").status === 0;
+      return [results[1].stderr.match(/(?<=^ {2})\w+ \/.*/gm), hasRecords];
+    };
+    expect(["", "ol,tool", "old, tool"].map(volumes)).toEqual([
+      [["old /o", "tool /t"], false],
+      [["old /o"], false],
+      [null, true],
+    ]);
   });
 
   test("stops on a machine with another name", () => {

@@ -78,7 +78,7 @@ test("each kind of step that no transcript has is named once", () => {
     "ipvs",
   );
   expect(completedPlan(lab, null, [move])[0].changes![0].unproven).toBe(
-    "the rules for ip6tables, the rules for nftables, the rules for firewalld, configuring an interface, replacing neighbour or conntrack entries, changing a WireGuard peer, changing IPsec, changing IPVS",
+    "the rules for ip6tables, the rules for nftables, the rules for firewalld, changing the MTU or another setting of a NIC or bridge, replacing neighbour or conntrack entries, changing a WireGuard peer, changing IPsec, changing IPVS",
   );
 });
 

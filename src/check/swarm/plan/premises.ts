@@ -3,7 +3,7 @@
 import { formatCidr } from "../../../engine/wire/address.ts";
 import { isKind } from "../../../inspect/fix/remedy.ts";
 import { shellFunction } from "../../../inspect/fix/shell-function.ts";
-import { command, outputOf, pipeline } from "../../../inspect/fix/shell-line.ts";
+import { command, pipeline } from "../../../inspect/fix/shell-line.ts";
 import {
   dataPlaces,
   hasLocalData,
@@ -28,11 +28,10 @@ import type { Change, Member } from "../../deployment/deployment.ts";
 import type { Facts, Premises } from "../../deployment/facts.ts";
 import { SWARM_ITSELF } from "./contents.ts";
 import { AWAIT_LEADER, NODE_TASKS } from "./node-steps.ts";
-import { anonymousPaths } from "./task-data.ts";
+import { SERVICE_LABEL } from "./volume-guard.ts";
 
 /** The time that tasks get to start before they count as stuck, in seconds. */
 const START_LIMIT_S = 60;
-const SERVICE_LABEL = "com.docker.swarm.service.name";
 const NAME = "{{$.Spec.Name}}";
 
 /** Divides a template into arguments, between which a script can break its line. */
@@ -347,16 +346,7 @@ function localFacts(swarm: SwarmState, member: Member): Facts[] {
     `docker info -f '{{if ${membershipTest(swarm.lab, member)}}}this machine in the swarm{{end}}'`,
     state === "absent" ? [] : ["this machine in the swarm"],
   );
-  const volume = `{{.Name}} {{.Destination}} of {{index $.Config.Labels "${SERVICE_LABEL}"}}`;
-  const volumes: Facts = {
-    query: `docker ps -q -f label=${SERVICE_LABEL} | xargs -r ${command("docker", "inspect", "-f", outputOf(command("printf", "%s", ...partsOf(lineFor(".Mounts", `{{if eq .Type "volume"}}${volume}{{end}}`)))))}`,
-    filter: "sed -En 's/^[0-9a-f]{64} /an anonymous volume at /p'",
-    lines: ofServices(swarm, (one) =>
-      anonymousPaths(swarm, one).map((path) => `an anonymous volume at ${path} of`),
-    ),
-    relation: "within",
-  };
-  return [...(state === "lost" ? [] : [membership]), neverGrowing(volumes)];
+  return state === "lost" ? [] : [membership];
 }
 
 export function premisesOf(

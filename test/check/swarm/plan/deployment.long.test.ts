@@ -473,13 +473,13 @@ describe("the data of tasks", () => {
     ["an update", () => [update("db")], [ANONYMOUS]],
     ["an update that keeps the tasks", () => [{ ...update("db"), disruption: undefined }], []],
     ["a move of both nodes", () => move(["n1"]), [ANONYMOUS, OF_NODE]],
-  ])("is saved as needed before %s", (_, changes, lost) => {
+  ])("is named as needed before %s", (_, changes, lost) => {
     expect(deploymentAfter().safeguards!(changes()).map(({ loses }) => loses)).toEqual(
       lost.length === 0 ? [] : [lost],
     );
   });
 
-  test("is saved before any disruption if a task of its service has failed", () => {
+  test("is named before any disruption if a task of its service has failed", () => {
     const task = [...swarm.replica.tasks.values()].find(
       ({ slot, spec }) => slot > 0 && spec.image.startsWith("postgres"),
     )!;
@@ -490,22 +490,17 @@ describe("the data of tasks", () => {
     expect([lost([update("web")]), lost([])]).toEqual([[[ANONYMOUS]], []]);
   });
 
-  test("is copied on its node, and copied again by a further run", () => {
-    const [again, first] = deploymentAfter().safeguards!([update("db")])[0].steps;
-    const results = [first.present!, again.line, first.line, first.present!, again.line].map((line) =>
-      live.shell(first.machine, line),
+  test.each<[string, () => Change[], Record<string, string>]>([
+    ["no disruption", () => [], {}],
+    ["a restart", () => [deploymentAfter().restart(["n1"])], { n1: "keep_volumes" }],
+    ["an update", () => [update("web")], { n1: "keep_volumes db", n2: "keep_volumes db" }],
+    ["an update that loses it", () => [update("db")], { n1: "keep_volumes", n2: "keep_volumes" }],
+  ])("is looked for on the real nodes before %s", (_, changes, expected) => {
+    const deployment = deploymentAfter();
+    const { guards } = deployment.protection!([...deployment.safeguards!(changes()), ...changes()]);
+    expect(Object.fromEntries([...guards].map(([name, { statements }]) => [name, statements[0]]))).toEqual(
+      expected,
     );
-    const saved = expect.stringMatching(
-      /^Saved \/var\/backups\/volumes\/db-var-lib-postgresql-data\.\w+\.\w+\/volume.tar\n$/,
-    );
-    expect(results.map(({ status, text }) => [status, text])).toEqual([
-      [1, ""],
-      [0, ""],
-      [0, saved],
-      [0, ""],
-      [0, saved],
-    ]);
-    expect(live.shell("n1", first.line).status).toBe(1);
   });
 });
 
@@ -552,9 +547,9 @@ describe("the premises", () => {
       ];
     };
     expect((["ready", "absent", "lost"] as const).map(outline)).toEqual([
-      [3, true, "this machine in the swarm", true],
-      [3, false, undefined, true],
-      [2, false, expect.stringMatching(/^an anonymous volume/), false],
+      [2, true, "this machine in the swarm", true],
+      [2, false, undefined, true],
+      [1, false, "the container lone on app", false],
     ]);
   });
 
@@ -610,7 +605,6 @@ describe("the premises", () => {
       "same: the image whoami of web",
       "same: -",
       "same: this machine in the swarm",
-      "within, never grows: an anonymous volume at /var/lib/postgresql/data of db",
       "same, never grows: the container lone on app",
     ]);
   });
@@ -623,9 +617,6 @@ describe("the premises", () => {
           .shell(machine, subshell({ statements: [`{ ${query}; } | ${filter}`], uses }))
           .text.split("\n")
           .filter(Boolean);
-        // The lab's containers lack the volumes that their images declare.
-        if (filter.includes("anonymous"))
-          printed.push("an anonymous volume at /var/lib/postgresql/data of db");
         const isSubnets = relation === "includes" && query.includes("Subnet");
         expect(distinct(printed).sort(), query).toEqual(
           distinct([...lines, ...(isSubnets ? ["the subnet 10.0.0.0/24 of ingress"] : [])]).sort(),
@@ -669,8 +660,8 @@ test.each<[string, string, () => readonly Change[]]>([
   ],
   ["the prelude", "n3$ docker swarm leave --force", () => deploymentAfter(AS_MANAGER).prelude],
   [
-    "the copy of a volume",
-    "Copy the data of db to /var/backups/volumes",
+    "the loss of a volume",
+    "Give up the data of db, which you must have saved",
     () => deploymentAfter().safeguards!([deploymentAfter().restart(["n2"])]),
   ],
   [

@@ -122,18 +122,16 @@ test("tasks with volumes of their own allow only one node to move", () => {
   expect(deployment.refusal!(planFor("n2").layout)).toBeUndefined();
 });
 
-test("a restart saves the data on each node that may have it, and lists the tasks that may move", () => {
+test("a restart names the data on each node that may have it, and lists the tasks that may move", () => {
   const { deployment } = planFor();
-  const [backup, ...records] = deployment.safeguards!([deployment.restart(["n2"])]);
-  expect(backup.title).toBe("Copy the data of shard, each to /var/backups/volumes");
-  expect(backup.loses).toEqual(
+  const [record, ...records] = deployment.safeguards!([deployment.restart(["n2"])]);
+  expect(record.title).toBe("Give up the data of shard, each, which you must have saved");
+  expect(record.loses).toEqual(
     ["shard.1 in /cache", "shard.2 in /cache", "each on n2 in /t", "each on n2 in /var/lib/postgresql"].map(
       (one) => `the data of ${one}`,
     ),
   );
-  expect(backup.steps.map(({ machine, kind, isSlow }) => [machine, kind, isSlow])).toEqual(
-    [..."11222222"].map((i) => [`n${i}`, "file", true]),
-  );
+  expect(record.steps.map(({ machine }) => machine)).toEqual(["n1", "n2", "n2"]);
   expect(records).toMatchObject([
     {
       title: "Note which tasks of shard run on each node",
@@ -150,7 +148,7 @@ test("a restart saves the data on each node that may have it, and lists the task
   expect(deployment.safeguards!([])).toEqual([]);
   expect(deployment.unpinned()).toEqual(
     expect.arrayContaining([
-      ...backup.loses!,
+      ...record.loses!,
       "the set of nodes with a volume of shard",
       expect.stringMatching(/^the task of shard on n1 with its data in s/),
     ]),
