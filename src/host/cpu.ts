@@ -37,8 +37,8 @@ export class Cpu implements EventSink {
   /** Owner of the CPU's events, by which the simulator pauses a machine ({@link Sim.owner}). */
   owner: number;
   /**
-   * If set, the tasks that system calls wake run side by side. One after another, their wakeups would cap the declared calls
-   * of a load at some thousands per second, although those servers take no time.
+   * If set, the tasks that system calls wake run side by side. One after another, their wakeups would cap a load
+   * at some thousands of calls or proxied requests per second, although its servers occupy no CPU.
    */
   overlapsWakeups = false;
   /** The task that is computing or making system calls. It has been running since `sinceNs`. */

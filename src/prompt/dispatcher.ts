@@ -90,7 +90,7 @@ export class Dispatcher {
   }
 
   private trace(machine: string, args: string): Job {
-    const [, optionText, text] = /^((?:-\S+\s*)*)(.*)$/s.exec(args)!;
+    const [, optionText, text] = /^((?:(?:--call\s+|-)\S+\s*)*)(.*)$/s.exec(args)!;
     const format = parseOptions("trace", TRACE_FORMAT, optionText);
     if (text === "") throw usageError("trace", "missing command");
     if (machine === "lab")

@@ -1,26 +1,14 @@
 /** The containers of a cluster, as an orchestrator describes them for their declared calls. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import type { MainOptions } from "../../host/container/main-program.ts";
-import type { ResolverConfig } from "../../host/dns/resolver.ts";
-import type { Files } from "../../host/fs/file-system.ts";
-import type { Process } from "../../host/process.ts";
 import type { FailedStart } from "../../inspect/failure/orchestrator.ts";
+import type { TaskContainer } from "../../lab/declared/calls.ts";
 import type { PublishedPort } from "../../lab/orchestrator.ts";
 
-/** A container of a task or pod, with the settings that can declare calls. */
-export interface RunningContainer {
-  /** The name of its service or workload. */
-  readonly workload: string;
+export interface RunningContainer extends TaskContainer {
   readonly ns: NetNs;
-  readonly main: Process | null;
-  readonly options: MainOptions;
   /** It writes to a volume or directory of its node, which would not follow it to another. */
   readonly hasLocalData: boolean;
-  readonly env: ReadonlyMap<string, string>;
-  readonly argv: readonly string[];
-  files(): Files;
-  resolver(): ResolverConfig;
 }
 
 /** The callers and servers of a cluster's declared calls. */

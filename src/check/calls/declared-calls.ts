@@ -12,7 +12,7 @@ import { evidenceText, localFinding } from "../../inspect/failure/mismatch.ts";
 import { isSameObject, objectAt } from "../../inspect/failure/object.ts";
 import type { FailedStart } from "../../inspect/failure/orchestrator.ts";
 import { diagnosesOf } from "../../inspect/registry.ts";
-import { declaredCalls, distinctCalls } from "../../lab/declared/calls.ts";
+import { containerCalls, distinctCalls } from "../../lab/declared/calls.ts";
 import { listening } from "../../lab/declared/listeners.ts";
 import type { Lab, ListedCall } from "../../lab/lab.ts";
 import { listenersOf } from "../../lab/listeners.ts";
@@ -45,13 +45,6 @@ interface Lookup {
 const titleOf = (call: ListedCall): string =>
   `${call.from} calls ${callText(call)}${call.origin && ` (${call.origin})`}`;
 
-function proxyFiles({ files }: RunningContainer): Map<string, string> {
-  const all = files();
-  return new Map(
-    [...all.keys()].filter((path) => /\/etc\/./.test(path)).map((path) => [path, all.get(path) ?? ""]),
-  );
-}
-
 /** Returns the calls of the cluster's services that the containers' own settings declare. */
 export function extractedCalls(
   { containers, servicesCalled }: Applications,
@@ -59,10 +52,8 @@ export function extractedCalls(
 ): ListedCall[] {
   const representatives = distinct(containers(), ({ workload, options }) => `${workload} ${options.image}`);
   return representatives.flatMap((container) => {
-    const { workload, env, argv, options, ns } = container;
-    const proxy = proxyIn(options.spec);
-    const calls = declaredCalls({ env, argv, ...(proxy && { proxy, files: proxyFiles(container) }) });
-    return calls.flatMap((call): ListedCall | [] => {
+    const { workload, env, ns } = container;
+    return containerCalls(container).flatMap((call): ListedCall | [] => {
       const called = servicesCalled(call.host);
       if (called.every((name) => orchestrator.servicesAt?.(ns).includes(name))) return [];
       // One file often gives the same variables to workloads that do not use them all.

@@ -5,10 +5,8 @@ import { labName } from "../../kube/api/kinds.ts";
 import type { Service } from "../../kube/api/schema.ts";
 import type { Store } from "../../kube/api/store.ts";
 import { type Cluster, isWorkload } from "../../kube/cluster.ts";
-import { declaredVariables } from "../../kube/node/environment.ts";
-import { builtCluster, selects } from "../../lab/kubernetes/built.ts";
+import { builtCluster, podContainerOf, selects } from "../../lab/kubernetes/built.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { podUserland } from "../../userland/kubectl/userland.ts";
 import type { Applications, RunningContainer } from "../calls/applications.ts";
 
 /** Returns the Services of any namespace that `[POD.]SERVICE[.NAMESPACE[.svc...]]` can stand for. */
@@ -20,27 +18,21 @@ export function servicesCalled(store: Store, host: string): Service[] {
   });
 }
 
-function containersIn({ nodes, store }: Cluster): RunningContainer[] {
-  return nodes
+function containersIn(cluster: Cluster): RunningContainer[] {
+  return cluster.nodes
     .filter(({ machine }) => machine.isOn && !machine.isFrozen)
     .flatMap(({ sandboxes }) => [...sandboxes])
     .flatMap(([pod, containers]) =>
       containers
         .filter(({ isRunning }) => isRunning && !pod.isTerminating)
         .map((container) => ({
-          workload: pod.workloadName,
+          ...podContainerOf(cluster, pod, container),
           ns: pod.ns!,
-          main: container.main,
-          options: container.options,
           // The cluster itself doubts a persistent volume that has moved.
           hasLocalData: (container.spec.volumeMounts ?? []).some(
             ({ name, readOnly }) =>
               !readOnly && pod.spec.volumes?.some((one) => one.name === name && "hostPath" in one),
           ),
-          env: declaredVariables(store, pod.namespace, container.spec, true),
-          argv: [...(container.spec.command ?? []), ...(container.spec.args ?? [])],
-          files: () => container.files,
-          resolver: () => podUserland(container).resolver,
         })),
     );
 }

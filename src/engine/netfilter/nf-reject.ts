@@ -165,6 +165,7 @@ function nfSendReset(ns: NetNs, old: Skb): void {
   const skb = ns.kernel.pool.alloc(20);
   skb.data = skb.tail;
   skb.daemon = old.daemon;
+  skb.wire = old.wire;
   resetHeader(skb, old, tcp, flags);
   const ttl = ipv4Of(ns).defaultTtl;
   if ((is6 ? ipv6Of(ns) : ipv4Of(ns)).sysctls.fwmarkReflect !== 0) skb.mark = old.mark;

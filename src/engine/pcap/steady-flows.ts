@@ -107,9 +107,12 @@ function mixed(hash: number, word: number): number {
   return product ^ (product >>> 15);
 }
 
-/** Reports whether a packet has stayed one buffer, and is no background traffic, whose contents captures decode. */
+/** Reports whether a packet has stayed one buffer, and is no background traffic, whose contents captures decode. A label differs from packet to packet. */
 export const isPlain = (trace: PacketTrace): boolean =>
-  !trace.origin.isReshaped && trace.daemon === null && trace.icmpError === null;
+  !trace.origin.isReshaped &&
+  trace.daemon === null &&
+  trace.origin.label === null &&
+  trace.icmpError === null;
 
 const isUneventful = (trace: PacketTrace): boolean =>
   trace.records.at(-1)?.kind === TRACE_LOCAL && trace.records.every(({ kind }) => kind !== TRACE_RETRANSMIT);

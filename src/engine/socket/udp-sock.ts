@@ -57,6 +57,7 @@ export interface DatagramSink {
 /** What a reply needs to know about the datagram that it answers. */
 interface ReadDatagram extends Pick<Datagram, "saddr" | "sport"> {
   readonly daemon: string | null;
+  readonly wire: Skb["wire"];
   readonly trace: PacketTrace | null;
 }
 
@@ -133,8 +134,11 @@ export class UdpSock extends Sock {
     const to = addr ?? this.daddr;
     const dport = addr === null ? this.dport : port;
     const request = this.lastRead?.sport === dport && this.lastRead.saddr === to ? this.lastRead : null;
-    const { daemon } = this;
-    if (request !== null) this.daemon ??= request.daemon;
+    const { daemon, wire } = this;
+    if (request !== null) {
+      this.daemon ??= request.daemon;
+      this.wire ??= request.wire;
+    }
     kernel.enter();
     try {
       udpSendSkb(this, data, to, dport);
@@ -144,6 +148,7 @@ export class UdpSock extends Sock {
       throw error;
     } finally {
       this.daemon = daemon;
+      this.wire = wire;
       kernel.leave();
     }
   }
@@ -174,11 +179,11 @@ export class UdpSock extends Sock {
       sport: udpSport(skb.view, skb.transOff),
       daddr: ipDaddr(skb.view, skb.netOff),
     };
-    const { daemon, trace } = skb;
+    const { daemon, wire, trace } = skb;
     this.lastRead =
       daemon === null && trace === null
         ? null
-        : { daemon, trace, saddr: datagram.saddr, sport: datagram.sport };
+        : { daemon, wire, trace, saddr: datagram.saddr, sport: datagram.sport };
     const zone = ipNeedsZone(datagram.saddr) ? inetInputDev(skb) : null;
     skb.consume();
     return zone === null ? datagram : { ...datagram, zone };

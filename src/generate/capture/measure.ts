@@ -1,6 +1,6 @@
 /** Takes the figures of a lab's calls from captures of a real request. Only lengths and counts leave a capture. */
 import { formatIp, formatIpPort } from "../../engine/wire/ip-address.ts";
-import { requestHead } from "../../lab/calls.ts";
+import { requestHead } from "../../lab/call-pool.ts";
 import { decodeFiles } from "../../questions/stitch/decode.ts";
 import type { Source } from "../../questions/stitch/frames.ts";
 import { FileError } from "../../util/file-error.ts";

@@ -4,8 +4,8 @@ import { SysError } from "../../util/errors.ts";
 import { resolverConfigOf } from "../dns/resolver.ts";
 import { passFd } from "../fd-table.ts";
 import { type Coroutine, type Process, type Program, SIGKILL, waitFor } from "../process.ts";
-import { acceptHop } from "../proxy-hops.ts";
 import { acceptTcp, closeSocket } from "../socket.ts";
+import { acceptHop } from "../wire.ts";
 
 /** Serves one connection. A SysError only ends that connection, and the socket is closed afterwards. */
 export type Serve = (process: Process, client: TcpSock) => Coroutine<void>;

@@ -1,7 +1,11 @@
 /** Extracts the calls that a container's variables, command and proxy configuration declare. */
 
-import type { ProxyName } from "../../host/images/image-spec.ts";
+import type { MainOptions } from "../../host/container/main-program.ts";
+import type { ResolverConfig } from "../../host/dns/resolver.ts";
+import type { Files } from "../../host/fs/file-system.ts";
+import { type ProxyName, proxyIn } from "../../host/images/image-spec.ts";
 import { callsIn, callText, expanded } from "../../host/images/start-script.ts";
+import type { Process } from "../../host/process.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { type Endpoint, endpointOf, portOf, settingEndpoints, urlEndpoints, wordsOf } from "./settings.ts";
 import { upstreamsOf } from "./upstreams.ts";
@@ -13,6 +17,16 @@ export interface ContainerSettings {
   /** The modelled proxy that it runs, and its files by their paths in the container. */
   readonly proxy?: ProxyName | undefined;
   readonly files?: ReadonlyMap<string, string>;
+}
+
+/** A container of a task or pod, with the settings that can declare calls. */
+export interface TaskContainer extends Pick<ContainerSettings, "env" | "argv"> {
+  /** The name of its service or workload. */
+  readonly workload: string;
+  readonly main: Process | null;
+  readonly options: MainOptions;
+  files(): Files;
+  resolver(): ResolverConfig;
 }
 
 export interface DeclaredCall extends Endpoint {
@@ -92,6 +106,19 @@ export function declaredCalls(settings: ContainerSettings): DeclaredCall[] {
     })),
     ...commandCalls(settings),
   ];
+}
+
+export function containerCalls({ env, argv, options, files }: TaskContainer): DeclaredCall[] {
+  const proxy = proxyIn(options.spec);
+  if (proxy === undefined) return declaredCalls({ env, argv });
+  const all = files();
+  const paths = [...all.keys()].filter((path) => /\/etc\/./.test(path));
+  return declaredCalls({
+    env,
+    argv,
+    proxy,
+    files: new Map(paths.map((path) => [path, all.get(path) ?? ""])),
+  });
 }
 
 /** Keeps one call of each server by each workload, a required one if there is any. */

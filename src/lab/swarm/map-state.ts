@@ -5,6 +5,7 @@ import type { Omission } from "../../engine/core/notes.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { mayRun, type PortConfig, type ServiceObject, type TaskObject } from "../../swarm/api/objects.ts";
+import type { Container } from "../../swarm/dockerd/container/container.ts";
 import { isOnHost } from "../../swarm/dockerd/container/task-container.ts";
 import { type Dockerd, dockerdOf, isTaskContainer } from "../../swarm/dockerd/dockerd.ts";
 import type { Manager } from "../../swarm/manager/manager.ts";
@@ -12,9 +13,13 @@ import type { Replica } from "../../swarm/manager/replica.ts";
 import type { Profile } from "../../swarm/profile/profile.ts";
 import { isNetAdmin } from "../../userland/docker/capabilities.ts";
 import { userlandOf } from "../../userland/docker/userland.ts";
+import { environmentOf } from "../../userland/net/image-userland.ts";
+import type { TaskContainer } from "../declared/calls.ts";
 import type { IdleWorkload, MapService, MapTask } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { LabContainer, PublishedPort } from "../orchestrator.ts";
+
+const SERVICE_LABEL = "com.docker.swarm.service.name";
 
 export const dockerdsOf = ({ machines }: Lab): Dockerd[] =>
   [...machines.values()].flatMap((machine) => dockerdOf(machine) ?? []);
@@ -166,7 +171,28 @@ export function servicesAt(lab: Lab, ns: NetNs): string[] {
   if (ns === ns.kernel.initNs) return [];
   return (dockerdOf(lab.machine(ns.kernel.name))?.containers ?? [])
     .filter((container) => container.ns === ns)
-    .flatMap(({ options }) => options.labels.get("com.docker.swarm.service.name") ?? []);
+    .flatMap(({ options }) => options.labels.get(SERVICE_LABEL) ?? []);
+}
+
+export function taskContainerOf(machine: Machine, container: Container, workload: string): TaskContainer {
+  const { main, options, hostname } = container;
+  return {
+    workload,
+    main,
+    options,
+    env: new Map(environmentOf(hostname, options.env, "/")),
+    argv: [...(options.cmdline.entrypoint ?? []), ...options.cmdline.command],
+    files: () => userlandOf(container, machine).files,
+    resolver: () => userlandOf(container, machine).resolver,
+  };
+}
+
+export function taskContainersAt(lab: Lab, ns: NetNs): TaskContainer[] {
+  const machine = lab.machine(ns.kernel.name);
+  return (dockerdOf(machine)?.containers ?? []).flatMap((container) => {
+    const service = container.options.labels.get(SERVICE_LABEL);
+    return container.ns === ns && service !== undefined ? taskContainerOf(machine, container, service) : [];
+  });
 }
 
 export function nodeIdsOf(lab: Lab): [id: string, machine: string][] {

@@ -86,8 +86,9 @@ export class Sending {
       this.loss.assign(request);
       // No packet explains a request that got its connection too late for a response.
       const isLate = request.waitedNs > Math.max(0, plan.timeoutNs - this.lastTookNs);
+      if (request.failure === null) return;
       if (isLate) request.span = null;
-      else if (request.failure !== null && !request.isLostAtRandom) this.justFailed.push(request);
+      else if (!request.isLostAtRandom) this.justFailed.push(request);
     });
     this.mayBeDead = !this.client.start();
     this.startNs = live.lab.sim.now;
@@ -98,7 +99,7 @@ export class Sending {
     this.lenientTally = new Tally(plan);
     this.services = new ServiceWatch(live.lab, plan);
     this.watch = new ConditionsWatch(live.lab);
-    this.calls = new CallTally(live.lab);
+    this.calls = new CallTally(live.lab, plan);
     this.outlook = new Outlook(live.lab, plan, this.calls.rows);
   }
 
@@ -154,6 +155,7 @@ export class Sending {
         request.backend = backendOf(sk);
         request.server = { machine: machine.name, services: this.services.servicesAt(sk.ns) };
       },
+      spanOf: (index) => this.open.get(index)?.span ?? null,
     };
   }
 

@@ -1,6 +1,5 @@
 /** A WAN is a segment with a latency of 1 ms or more. This file says what crosses one during a load. */
 
-import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Segment } from "../../engine/drivers/segment.ts";
 import { MS } from "../../engine/sim/sim.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -9,12 +8,10 @@ import type { WanBytes } from "./types.ts";
 const isWan = (segment: Segment): boolean =>
   segment.options.latencyNs >= MS || segment.longestLatencyNs() >= MS;
 
-/** Reports whether two namespaces are on different machines that share no faster segment. */
-export function crosses({ spec, segments }: Lab, a: NetNs, b: NetNs): boolean {
-  if (a.kernel === b.kernel) return false;
-  const [own, other] = [a, b].map(
-    ({ kernel }) => spec.machines.find(({ name }) => name === kernel.name)!.nics,
-  );
+/** Reports whether two machines differ, and share no faster segment. */
+export function crosses({ spec, segments }: Lab, a: string, b: string): boolean {
+  if (a === b) return false;
+  const [own, other] = [a, b].map((machine) => spec.machines.find(({ name }) => name === machine)!.nics);
   return !own.some(
     ({ segment }) => !isWan(segments.get(segment)!) && other.some((nic) => nic.segment === segment),
   );

@@ -10,7 +10,6 @@ import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { type Coroutine, forever, type Process, type Program, waitFor } from "../../host/process.ts";
-import { acceptHop } from "../../host/proxy-hops.ts";
 import {
   acceptTcp,
   type BindAddress,
@@ -25,6 +24,7 @@ import {
   shutdownTcp,
 } from "../../host/socket.ts";
 import { relayDatagrams } from "../../host/udp-relay.ts";
+import { acceptHop } from "../../host/wire.ts";
 import { SysError, strerror } from "../../util/errors.ts";
 import type { PortConfig } from "../api/objects.ts";
 import { joinDaemon } from "../process/daemon.ts";

@@ -7,7 +7,7 @@ import { MAX_RULES, MAX_SET_ELEMENTS } from "../../../src/engine/netfilter/size-
 import { MAX_BLOCK_BYTES } from "../../../src/engine/pcap/pcapng-decoder.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { CROWDED_ENTRIES, MAX_ENTRIES, SERIALS, SPARED_EPOCHS } from "../../../src/engine/wire/ip6-table.ts";
-import { MAX_PROXY_HOPS } from "../../../src/host/proxy-hops.ts";
+import { MAX_PROXY_HOPS } from "../../../src/host/wire.ts";
 import { MAX_MANIFEST_OBJECTS } from "../../../src/kube/api/manifest.ts";
 import { MAX_REPLICAS as MAX_PODS, MAX_PODS_PER_NODE } from "../../../src/kube/api/settings.ts";
 import { MAX_ALIGNED_PAIRS, MAX_DIFF_LINES } from "../../../src/lab/file/alignment.ts";

@@ -73,12 +73,8 @@ test("each tier makes its calls, and each exchange takes a round trip", () => {
 });
 
 test("a workload on the chain of callers answers without calls", () => {
-  const { calls, notes } = loadOf(
-    [...CHAIN, { from: "db", to: "shop:80" }, { from: "db", to: "db:80" }],
-    TIERS,
-  );
+  const { calls } = loadOf([...CHAIN, { from: "db", to: "shop:80" }, { from: "db", to: "db:80" }], TIERS);
   expect(calls!.map(({ made }) => made)).toEqual([10, 10, 10, 10]);
-  expect(notes).toEqual([expect.stringContaining("`times` is assumed")]);
 });
 
 test("calls within one machine take no longer at a high rate", () => {
@@ -88,9 +84,13 @@ test("calls within one machine take no longer at a high rate", () => {
   expect(run.calls![0].meanMs).toBeLessThan(1.1 * loadOf(calls, TIERS).calls![0].meanMs);
 });
 
-test("too many exchanges are an error, although the timeout would come first", () => {
+test("too many exchanges leave the verdict undecided, although the timeout would come first", () => {
   const calls = CHAIN.map((call) => ({ ...call, times: 32 }));
-  expect(() => loadOf(calls, TIERS, { timeout: "100ms" })).toThrow("limit of 1,000 exchanges");
+  const { verdict, doubts } = loadOf(calls, TIERS, { timeout: "100ms" });
+  expect([verdict, doubts[0].what]).toEqual([
+    "undecided",
+    expect.stringContaining("limit of 1,000 exchanges"),
+  ]);
 });
 
 test.each([
@@ -146,7 +146,7 @@ test("the notes name the task that a kept connection leaves idle", () => {
 });
 
 test.each([
-  [[], "-e A=b", "db:5432"],
+  [[], "-e A=b", "HOST:PORT"],
   [undefined, "-e DATABASE_URL=postgres://db/shop", "db:5432"],
 ])("with the calls %j and `%s`, a note has the entry to copy", (calls, variable, to) => {
   const run = loadOf(calls, [
@@ -157,7 +157,7 @@ test.each([
   expect(run.notes.join()).toMatch(new RegExp(`Requests end at shop[^]*- { from: shop, to: ${to} }`));
 });
 
-test("a proxy passes a call on, and makes none of its own", () => {
+test("a proxy passes a call on, which counts for its own entry", () => {
   const config = "server { listen 80; location / { proxy_pass http://db; } location /x { return 200; } }";
   const { calls } = loadOf(
     [
@@ -174,7 +174,7 @@ test("a proxy passes a call on, and makes none of its own", () => {
   );
   expect(calls).toMatchObject([
     { made: 10, crossed: 10 },
-    { made: 0, isOfProxy: true },
+    { made: 10, crossed: 10, connections: 10, isOfProxy: true },
   ]);
 });
 

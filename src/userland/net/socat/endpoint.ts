@@ -7,6 +7,7 @@ import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import type { Files } from "../../../host/fs/file-system.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { readableTcp, sendTcp, shutdownTcp } from "../../../host/socket.ts";
+import { reads } from "../../../host/wire.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
 import { inputBytes, receivedText } from "../../command/own-text.ts";
 import type { ToolContext } from "../../command/tool.ts";
@@ -143,7 +144,9 @@ export class TcpEnd implements Endpoint {
   }
 
   read(max: number): Uint8Array | null {
-    return readableTcp(this.socket) ? tcpRecvmsg(this.socket, max) : null;
+    if (!readableTcp(this.socket)) return null;
+    reads(this.socket);
+    return tcpRecvmsg(this.socket, max);
   }
 
   *write(data: Uint8Array): Coroutine<void> {

@@ -4,6 +4,7 @@ import { SEC } from "../../../engine/sim/sim.ts";
 import { TCP_CLOSE } from "../../../engine/socket/sock.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
+import { errnoFailure, statusFailure } from "../../../host/http/plain-client.ts";
 import { type Ends, proxyHeader } from "../../../host/http/proxy-protocol.ts";
 import { type RelayOptions, relay, type Side } from "../../../host/http/relay.ts";
 import { type Coroutine, type Process, sleep } from "../../../host/process.ts";
@@ -14,6 +15,7 @@ import {
   type FailedServer,
   timeoutProblem,
 } from "../../../host/socket-records.ts";
+import { endHop, type Span, startHop } from "../../../host/spans.ts";
 import { startTls } from "../../../host/tls/client.ts";
 import type { TlsSession } from "../../../host/tls/session.ts";
 import { type Errno, SysError } from "../../../util/errors.ts";
@@ -54,6 +56,8 @@ export class Stream {
   private readonly traffic: Traffic;
   private connection: ServerConnection | null = null;
   private assigned: ProxiedServer | null = null;
+  /** The span of the request to its server, in HTTP mode. */
+  private hop: Span | null = null;
 
   /** `head` is the request head, or "" in TCP mode. */
   constructor(session: Session, pool: ServerPool, head: string, traffic: Traffic) {
@@ -96,6 +100,7 @@ export class Stream {
     for (let left = pool.retries; server !== null; left--) {
       record.server = server.name;
       this.assign(server);
+      if (record.head !== "") this.hop = startHop(this.session.process, server.addr, server.port);
       const result = yield* this.attempt(server, mayReuse);
       if (typeof result !== "string") {
         Object.assign(record, { isConnected: true, connectedNs: this.nowNs, termination: "--" });
@@ -110,6 +115,7 @@ export class Stream {
         this.connection = result;
         return result;
       }
+      endHop(this.hop, errnoFailure(result) ?? undefined);
       record.termination = result === "ETIMEDOUT" ? "sC" : "SC";
       const problem = connectProblem(result, "timeout connect", pool.timeout("connect"));
       tried.set(server, { addr: server.addr, port: server.port, problem });
@@ -174,6 +180,8 @@ export class Stream {
     const { balancer, listener, process } = this.session;
     if (this.connection !== null) {
       const { server, sk, key } = this.connection;
+      if (record.respondedNs !== null) endHop(this.hop, statusFailure(record.status));
+      else endHop(this.hop, record.termination[0] === "S" ? "closed" : undefined);
       const state = balancer.stateOf(server);
       // HAProxy resets a server that has not closed first, so that its own port does not stay in TIME_WAIT.
       sk.lingerReset = !hasPeerClosed(sk);

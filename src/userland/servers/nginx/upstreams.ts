@@ -7,7 +7,13 @@ import { SEC } from "../../../engine/sim/sim.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import { DNS_A, DNS_AAAA, dnsRcode } from "../../../engine/wire/dns.ts";
 import { parseIp } from "../../../engine/wire/ip-address.ts";
-import { addressesIn, dnsQuery, getAddrInfo, withResolveError } from "../../../host/dns/resolver.ts";
+import {
+  addressesIn,
+  dnsQuery,
+  getAddrInfo,
+  resolved,
+  withResolveError,
+} from "../../../host/dns/resolver.ts";
 import { bareHost, splitHostPort } from "../../../host/host-text.ts";
 import { ConnectionPool } from "../../../host/http/connection-pool.ts";
 import { Workers } from "../../../host/http/workers.ts";
@@ -212,6 +218,6 @@ export class Upstreams {
     const valid = args.find((arg) => arg.startsWith("valid="))?.slice(6);
     const ttlNs = valid === undefined ? Math.min(...records.map(({ ttl }) => ttl)) * SEC : timeNs(valid);
     this.cache.set(host, { addresses, untilNs: sim.now + ttlNs });
-    return addresses;
+    return resolved(process.ns, host, addresses);
   }
 }
