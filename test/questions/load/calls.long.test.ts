@@ -84,19 +84,15 @@ test("calls within one machine take no longer at a high rate", () => {
   expect(run.calls![0].meanMs).toBeLessThan(1.1 * loadOf(calls, TIERS).calls![0].meanMs);
 });
 
-test("too many exchanges leave the verdict undecided, although the timeout would come first", () => {
+test("too many exchanges are refused, although the timeout would come first", () => {
   const calls = CHAIN.map((call) => ({ ...call, times: 32 }));
-  const { verdict, doubts } = loadOf(calls, TIERS, { timeout: "100ms" });
-  expect([verdict, doubts[0].what]).toEqual([
-    "undecided",
-    expect.stringContaining("limit of 1,000 exchanges"),
-  ]);
+  expect(() => loadOf(calls, TIERS, { timeout: "100ms" })).toThrow("limit of 1,000 exchanges");
 });
 
 test.each([
   ["n2$ iptables -I INPUT -p udp --dport 4789 -j DROP", "firewall"],
   ["n1$ docker service scale -d db=0", "no-backend"],
-  ["lab$ crash n2", "no-backend"],
+  ["lab$ crash n2", "link-down"],
 ])("after `%s`, the outage names the innermost call and %s", (command, code) => {
   const options = { duration: "25s", rate: 1, at: [`1.5s ${command}`], maxFailed: 0 };
   const { verdict, failed, calls, outages } = loadOf(CHAIN, TIERS, options);
