@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { parse, stringify } from "yaml";
+import type { CallEntry } from "../../src/generate/calls.ts";
 import { runInProcess } from "../cli/in-process.ts";
 import { tempDirectory } from "../cli/program.ts";
 import { deployment, service } from "../cli/projects.ts";
@@ -32,7 +33,7 @@ async function measure(project: string, ...captures: string[]) {
   const from = ["app.yml", ...captures].flatMap((path) => ["--from", path]);
   const ended = await runInProcess(directory, ["new", "lab.md", ...from]);
   const text = ended.status === 0 ? readFileSync(join(directory, "lab.md"), "utf8") : "---\ncalls: []";
-  const entries = parse(text.split("---\n")[1]).calls;
+  const entries: CallEntry[] = parse(text.split("---\n")[1]).calls;
   const calls = Object.fromEntries(
     entries.map((one) => [`${one.from.replace("app_", "")} > ${one.to}`, one]),
   );
@@ -58,8 +59,8 @@ test.each([
   expect(times).toEqual(TIMES);
   expect(calls["web > db:5432"]["keep-alive"]).toBe(false);
   expect(calls["api > db:5432"]["keep-alive"]).toBe(true);
-  expect((7 * calls["web > db:5432"].size) / 40_000).toBeCloseTo(1, 1);
-  expect((3 * calls["web > cache:6379"].sent) / 2_900).toBeCloseTo(1, 1);
+  expect((7 * Number(calls["web > db:5432"].size)) / 40_000).toBeCloseTo(1, 1);
+  expect((3 * Number(calls["web > cache:6379"].sent)) / 2_900).toBeCloseTo(1, 1);
   expect(output).toMatch(/the last of 2 requests.* app_web > db:5432 7 \d+ 0 false/);
   expect(output).not.toContain("Warning");
   expect(text).not.toMatch(/session|172\.18\./);

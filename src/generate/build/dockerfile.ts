@@ -3,6 +3,7 @@ import { posix } from "node:path";
 import {
   DockerfileParser,
   type From,
+  type Healthcheck,
   type Instruction,
   type JSONInstruction,
   type PropertyInstruction,
@@ -27,7 +28,16 @@ export interface Stage {
   readonly base: string;
   readonly exposed: { readonly port: number; readonly protocol: "tcp" | "udp" }[];
   readonly env: Map<string, string>;
+  /** The build arguments, which only RUN sees. */
+  readonly args: Map<string, string>;
   readonly steps: BuildStep[];
+  /** Its HEALTHCHECK, with the keys of a stack's `healthcheck`. */
+  healthcheck?: Readonly<Record<string, string | number | readonly string[]>>;
+  stopSignal?: string;
+  /** The lines with ONBUILD, which apply in a stage that extends this one. */
+  readonly triggers: number[];
+  /** The lines whose effect is not known. */
+  readonly unread: number[];
   directory: string;
   /** Empty if that of the base image applies. */
   entrypoint: readonly string[];
@@ -47,19 +57,44 @@ export const withVariables = (text: string, values: ReadonlyMap<string, string>)
   );
 
 /** Returns null unless the arguments are a JSON array. dockerfile-ast would drop the spaces in its strings. */
-function listedWords(instruction: Instruction): string[] | null {
-  const listed: unknown = unlessThrown(SyntaxError, () => JSON.parse(writtenWords(instruction).join(" ")));
+function listedWords(words: readonly string[]): string[] | null {
+  const listed: unknown = unlessThrown(SyntaxError, () => JSON.parse(words.join(" ")));
   return Array.isArray(listed) ? listed.map(String) : null;
 }
 
 const writtenWords = (instruction: Instruction): string[] =>
   instruction.getArguments().map((one) => one.getValue());
-const wordsOf = (instruction: Instruction): string[] => listedWords(instruction) ?? writtenWords(instruction);
+const wordsOf = (instruction: Instruction): string[] =>
+  listedWords(writtenWords(instruction)) ?? writtenWords(instruction);
 const argvOf = (instruction: Instruction): string[] =>
-  listedWords(instruction) ?? [...SHELL_FORM, ...writtenWords(instruction)];
+  listedWords(writtenWords(instruction)) ?? [...SHELL_FORM, ...writtenWords(instruction)];
 
 const pairsOf = (instruction: Instruction): (readonly [string, string | null])[] =>
   (instruction as PropertyInstruction).getProperties().map((one) => [one.getName(), one.getValue()]);
+
+/** These decide nothing about packets. VOLUME makes an anonymous volume, which counts as disposable. */
+const HARMLESS = /^(?:LABEL|MAINTAINER|SHELL|USER|VOLUME)$/;
+const DURATION = /^(?:0|(?:\d+(?:\.\d+)?(?:ns|us|ms|s|m|h))+)$/;
+const HEALTH_OPTIONS: ReadonlyMap<string, RegExp> = new Map([
+  ...["interval", "timeout", "start-period", "start-interval"].map((name) => [name, DURATION] as const),
+  ["retries", /^\d+$/],
+]);
+
+/** Returns null if Docker would reject it. */
+function healthcheckOf(instruction: Instruction): NonNullable<Stage["healthcheck"]> | null {
+  const options = (instruction as Healthcheck).getFlags().map((one) => [one.getName(), one.getValue() ?? ""]);
+  const [kind = "", ...words] = writtenWords(instruction);
+  if (/^NONE$/i.test(kind)) return { test: ["NONE"] };
+  if (!/^CMD$/i.test(kind) || !options.every(([name, value]) => HEALTH_OPTIONS.get(name)?.test(value)))
+    return null;
+  const listed = listedWords(words);
+  return {
+    ...Object.fromEntries(
+      options.map(([name, value]) => [name.replace("-", "_"), name === "retries" ? Number(value) : value]),
+    ),
+    test: listed === null ? ["CMD-SHELL", words.join(" ")] : ["CMD", ...listed],
+  };
+}
 
 function apply(stage: Stage, instruction: Instruction, fill: (text: string) => string): void {
   const keyword = instruction.getKeyword();
@@ -98,7 +133,13 @@ function apply(stage: Stage, instruction: Instruction, fill: (text: string) => s
       target: paths.at(-1)!,
       isFromContext,
     });
-  }
+  } else if (keyword === "HEALTHCHECK") {
+    const healthcheck = healthcheckOf(instruction);
+    if (healthcheck === null) stage.unread.push(place.line);
+    else stage.healthcheck = healthcheck;
+  } else if (keyword === "STOPSIGNAL") stage.stopSignal = words.join(" ");
+  else if (keyword === "ONBUILD") stage.triggers.push(place.line);
+  else if (!HARMLESS.test(keyword)) stage.unread.push(place.line);
 }
 
 /** Returns the stage `target`, by default the last, or null if there is none. `given` are the build arguments. */
@@ -119,14 +160,19 @@ export function readStage(
         base,
         exposed: [],
         env: new Map(),
+        args: new Map(),
         steps: [],
+        triggers: [],
+        unread: [],
         directory: "/",
         entrypoint: [],
         command: [],
         hasEntrypoint: false,
       };
       stages.set((instruction as From).getBuildStage()?.toLowerCase(), stage);
-      args = new Map();
+      stage.unread.push(...stage.triggers.splice(0));
+      args = stage.args;
+      args.clear();
     } else if (instruction.getKeyword() === "ARG")
       for (const [name, value] of pairsOf(instruction))
         args.set(name, given.get(name) ?? fill(value ?? globals.get(name) ?? ""));

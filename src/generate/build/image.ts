@@ -14,13 +14,14 @@ import { PACKAGED, substituted, TEMPLATE } from "../../userland/servers/nginx/fi
 import type { Directive } from "../../userland/servers/nginx/syntax.ts";
 import { UsageError } from "../../util/errors.ts";
 import { allowedArguments } from "../allowlist/container.ts";
-import { Placeholders } from "../allowlist/placeholders.ts";
+import { PLACEHOLDER, Placeholders } from "../allowlist/placeholders.ts";
 import { type Input, namesInPlace } from "../plan.ts";
 import { readStage, type Stage } from "./dockerfile.ts";
 import type { Project } from "./project.ts";
 import { ProxyFiles } from "./proxy-files.ts";
 import type { Source } from "./sources.ts";
 import { imageStart, proxyOptions, type Start, startObstacle } from "./start.ts";
+import { usedVariables } from "./variables.ts";
 
 /** How the stack or a manifest runs an image. */
 export interface Use extends Start {
@@ -48,6 +49,8 @@ export interface BuiltProxy {
   readonly statuses: readonly number[];
   /** No file says that the image is built from its Dockerfile. */
   readonly isGuessed: boolean;
+  /** Why the real proxy may have another configuration, as a clause. */
+  readonly uncertainty: string | undefined;
 }
 
 export interface BuiltImage {
@@ -61,6 +64,7 @@ export interface BuiltImage {
 
 /** Without this directory, the lab's nginx answers in place of the image's pages. */
 const NGINX_PAGES = "/usr/share/nginx/html";
+const HAPROXY_CONFIG = "/usr/local/etc/haproxy/haproxy.cfg";
 
 /** Returns the first reason why nginx could fail in the lab and still work in reality. */
 function nginxObstacle(
@@ -146,12 +150,10 @@ const allowedOptions = (name: ProxyName, argv: readonly string[]): readonly stri
     ? allowedArguments(argv, name, new Placeholders()).words
     : argv.filter((word, i) => word === "-f" || argv[i - 1] === "-f");
 
-/** `copy` has the files on disk, by their paths in the image. */
 function declarationOf(
   name: ProxyName,
   stage: Stage,
-  config: ReadonlyMap<string, string>,
-  copy: Record<string, string>,
+  { config, origins: { copy, variables } }: Configured,
   pages: readonly string[],
 ): ImageTopology {
   const base = builtInImage(stage.base)!.files ?? new Map<string, string>();
@@ -165,28 +167,65 @@ function declarationOf(
       ...pages.map((path) => [path, "placeholder"]),
     ]),
     copy,
+    ...(Object.keys(variables).length > 0 && { variables }),
+  };
+}
+
+/** The files of a proxy's image at its start. */
+interface Configured {
+  readonly config: ReadonlyMap<string, string>;
+  readonly origins: Required<Pick<ImageTopology, "copy" | "variables">>;
+  /** Why the real proxy may have other files, as a clause. */
+  readonly uncertainty: string | undefined;
+}
+
+/** Returns a clause if the lab cannot start the proxy at all. */
+function configured(image: ProxyFiles, stage: Stage, name: ProxyName, use: Use): Configured | string {
+  const ownStart = startObstacle(name, stage, use, [...image.paths, ...use.mounts, ...use.mounted().keys()]);
+  if (ownStart !== undefined) {
+    // The lab replaces the image's start with the official one, but runs the container's own as it is.
+    const hasDefaultFile = name === "nginx" || image.config.has(HAPROXY_CONFIG);
+    if (!hasDefaultFile || use.hasEntrypoint || proxyOptions(name, use) === null) return ownStart;
+    image.start([...stage.entrypoint, ...(use.argv.length > 0 ? [] : stage.command)], stage.directory);
+  }
+  const script = ownStart ?? image.obstacles.at(0);
+  const copy = Object.fromEntries([...image.sources].filter(([path]) => image.config.has(path)));
+  // Without a script, only templates have variables, and the lab's entrypoint fills in those of the container.
+  const paths = Object.keys(copy).filter((path) => script !== undefined || TEMPLATE.test(path));
+  const env =
+    script === undefined
+      ? [...stage.env].filter(([variable]) => !use.env.has(variable))
+      : [...stage.args, ...stage.env, ...use.env];
+  const variables = usedVariables(
+    paths.map((path) => image.config.get(path)!),
+    new Map(env),
+  );
+  for (const path of paths) image.config.set(path, substituted(image.config.get(path)!, variables));
+  image.expandTemplates(use.env);
+  const hidden = variables.keys().find((variable) => variables.get(variable) === PLACEHOLDER);
+  return {
+    config: image.config,
+    origins: { copy, variables: Object.fromEntries(variables) },
+    uncertainty: script ?? (hidden && `a placeholder replaces the value of ${hidden}`),
   };
 }
 
 /** Returns the proxy, or why the lab cannot run it, as a clause. */
 function proxyOf(
   project: Project,
-  { context, isGuessed }: Source,
+  source: Source,
   stage: Stage,
   name: ProxyName,
   use: Use,
 ): BuiltProxy | string {
-  const image = new ProxyFiles(project, context, stage, builtInImage(stage.base)!.files ?? new Map());
+  const base = builtInImage(stage.base)!.files ?? new Map();
+  const image = configured(new ProxyFiles(project, source.context, stage, base), stage, name, use);
+  if (typeof image === "string") return image;
+  const { uncertainty } = image;
+  // A fault of a configuration that may not be the real one says nothing.
+  const isGuessed = source.isGuessed || uncertainty !== undefined;
   const env = new Map([...stage.env, ...use.env]);
   const mounted = use.mounted();
-  const ownStart = startObstacle(name, stage, use, [...image.paths, ...use.mounts, ...mounted.keys()]);
-  if (ownStart !== undefined) return ownStart;
-  const copy = Object.fromEntries([...image.sources].filter(([path]) => image.config.has(path)));
-  // The lab expands a template with the container's variables, and copies none of the Dockerfile's.
-  const needsEnv = ([path, text]: [string, string]): boolean =>
-    TEMPLATE.test(path) && substituted(text, use.env) !== substituted(text, env);
-  if ([...image.config].some(needsEnv)) return "a template has a variable that only the Dockerfile sets";
-  image.expandTemplates(env);
   const unknown = use.mounts.find(
     (mount) =>
       /\.(?:conf|cfg|template)$|\/(?:etc\/\w+|conf\.d|templates)\/?$/.test(mount) &&
@@ -209,16 +248,18 @@ function proxyOf(
     if (isGuessed) return "nginx rejects its configuration";
   }
   const obstacle =
-    image.obstacles.at(0) ??
     (name === "nginx" ? nginxObstacle(flattened(config), absent, use, isGuessed) : undefined) ??
     upstreamObstacle(name, all, { ...use, env }, isGuessed);
+  const forwards = (): boolean => upstreamsOf(name, all, env).some(({ host }) => host !== "");
+  if (uncertainty !== undefined && (obstacle !== undefined || !forwards())) return uncertainty;
   return (
     obstacle ?? {
       name,
       files,
-      declaration: declarationOf(name, stage, image.config, copy, pagesOf(flattened(config), use)),
+      declaration: declarationOf(name, stage, image, pagesOf(flattened(config), use)),
       statuses: [...ownStatuses(config), ...(lacksPages(flattened(config), use) ? [403, 404] : [])],
-      isGuessed,
+      isGuessed: source.isGuessed,
+      uncertainty,
     }
   );
 }
@@ -233,21 +274,38 @@ export function builtImage(project: Project, source: Source, use: Use): BuiltIma
   }
   const path = project.nameOf(source.dockerfile);
   const assumption = `${use.image} is built from ${path}${source.isGuessed ? ", although no file says so" : ""}.`;
+  const doubts = stage.unread
+    .slice(0, 1)
+    .map((line) =>
+      skipped(
+        `the lab does not follow line ${line} of ${path}`,
+        "correct it, or delete this entry if it changes no port, check or proxy",
+      ),
+    );
   const name = proxyIn(builtInImage(stage.base));
   const installsProxy = stage.steps.some((step) =>
     /\/etc\/(?:nginx|haproxy)\b/.test(step.kind === "RUN" ? step.script : step.target),
   );
-  if (name === undefined && !installsProxy) return { stage, assumption, doubts: [] };
+  if (name === undefined && !installsProxy) return { stage, assumption, doubts };
   const base = isReference(stage.base) ? stage.base : stage.base.replace(/:[^/]*$/, "");
   const proxy =
     name === undefined
       ? "it is not based on the proxy's official image"
       : proxyOf(project, source, { ...stage, base }, name, use);
-  if (typeof proxy !== "string") return { stage, proxy, assumption, doubts: [] };
+  if (typeof proxy !== "string") {
+    if (proxy.uncertainty !== undefined)
+      doubts.push({
+        kind: "guessed",
+        what: `the lab runs the configuration that ${path} copies, but ${proxy.uncertainty}`,
+        remedy: "delete this entry if the real proxy forwards in the same way",
+        mayCauseFailures: true,
+      });
+    return { stage, proxy, assumption, doubts };
+  }
   const what = `a stand-in answers for the proxy of ${path}, because ${proxy}`;
   const remedy =
     "correct that, or give the image its final configuration with `from` and `files` under `images`";
-  return { stage, assumption, doubts: [skipped(what, remedy)] };
+  return { stage, assumption, doubts: [...doubts, skipped(what, remedy)] };
 }
 
 /** Returns the entries under `images` for the proxies. They keep their tags, by which a project can tell its images apart. Throws FileError. */

@@ -18,6 +18,8 @@ const PLAIN =
 /** The words before a program. */
 const LAUNCHER = /^(?:(?:\S*\/)?(?:(?:ba|a)?sh(?: -\w+)*|\w+=\S*) +["']?)*/;
 const NAMES_CONFIG = /\/etc\/(?:nginx|haproxy|traefik)(?!\/(?:html|ssl|certs))|\.(?:conf|cfg)\b/;
+/** The program, its source and its target. */
+const TRANSFERS = [/^(envsubst)\b[^<]*< *([^\s>]+) *> *(\S+)/, /^(cp|mv|ln)(?: -\w+)* (\S+) (\S+)$/];
 const MAX_DEPTH = 3;
 
 const isConfig = (path: string): boolean => CONFIG_PATH.test(path) && !NOT_CONFIG.test(path);
@@ -32,6 +34,8 @@ export class ProxyFiles {
   readonly obstacles: string[] = [];
   /** The path in the project of each other copied file. */
   private readonly others = new Map<string, string>();
+  /** The texts of the scripts that have run, because one can call itself. */
+  private readonly entered = new Set<string>();
   private readonly project: Project;
   private readonly context: string;
 
@@ -48,6 +52,12 @@ export class ProxyFiles {
   /** The paths of the configuration and of all copied files. */
   get paths(): string[] {
     return [...this.config.keys(), ...this.others.keys()];
+  }
+
+  /** Applies what the image's own start does to the files. `argv` is its entrypoint and command. */
+  start(argv: readonly string[], directory: string): void {
+    const hooks = [...this.others.keys()].filter((path) => path.startsWith("/docker-entrypoint.")).sort();
+    for (const script of [...hooks, argv.join(" ")]) this.follows(script, directory, true);
   }
 
   /** Replaces nginx's templates with their results, as the official entrypoint does. */
@@ -97,24 +107,52 @@ export class ProxyFiles {
     }
   }
 
+  /** Follows a command that gives a copied file another path, with or without its variables filled in. */
+  private transfer(statement: string, directory: string, isAtStart: boolean): void {
+    const [, program, source, target] = TRANSFERS.map((one) => one.exec(statement)).find(Boolean) ?? [];
+    if (program === undefined) return;
+    const [from, to] = [source, target].map((path) => posix.resolve(directory, path));
+    const file = this.sources.get(from) ?? this.others.get(from);
+    if (file === undefined) return;
+    // The lab's entrypoint would expand a template a second time, into conf.d.
+    if (program === "mv" || (isAtStart && TEMPLATE.test(from))) this.config.delete(from);
+    this.add(
+      file,
+      /(?:\/|\/conf\.d|\/sites-\w+)$/.test(target) ? posix.join(to, posix.basename(from)) : to,
+      0,
+    );
+  }
+
   private textAt(path: string): string | null {
     const file = this.others.get(path);
     return this.config.get(path) ?? (file === undefined ? null : this.project.read(file));
   }
 
   /** Applies a script. Returns false if it may change the configuration in another way. */
-  private follows(script: string, directory: string): boolean {
-    const inner = script.trim().replace(LAUNCHER, "");
+  private follows(script: string, directory: string, isAtStart = false): boolean {
+    const inner = script
+      .replace(/^\s*#.*|\\\r?\n/gm, "")
+      .replace(/\bcat +(\S+) *\| *envsubst\b[^>\n]*/g, "envsubst < $1 ")
+      .trim()
+      .replace(LAUNCHER, "");
     const statements = inner.match(/(?:"[^"]*"|'[^']*'|>&|[^;&|\n])+/g) ?? [];
-    return statements.every((one) => this.followsStatement(one.trim().replace(LAUNCHER, ""), directory));
+    return statements
+      .map((one) => this.followsStatement(one.trim().replace(LAUNCHER, ""), directory, isAtStart))
+      .every(Boolean);
   }
 
-  private followsStatement(statement: string, directory: string): boolean {
+  private followsStatement(statement: string, directory: string, isAtStart: boolean): boolean {
     if (statement === "") return true;
     const [first, ...args] = statement.replace(/["']/g, "").split(/\s+/);
     const program = posix.basename(first);
     const at = (path: string): string => posix.resolve(directory, path);
     const isInert = INERT.test(program) && !statement.includes(">");
+    this.transfer([program, ...args].join(" "), directory, isAtStart);
+    const own = this.textAt(at(first)) ?? this.textAt(`/usr/local/bin/${first}`);
+    if (own !== null && !this.entered.has(own)) {
+      this.entered.add(own);
+      this.follows(own, directory, isAtStart);
+    }
     if (`${directory} ${statement}`.includes("/docker-entrypoint.")) return isInert && program !== "chmod";
     if (/^(?:rm|unlink)$/.test(program) && !/[${]/.test(statement)) {
       for (const path of this.config.keys())
@@ -122,7 +160,6 @@ export class ProxyFiles {
           this.config.delete(path);
       return true;
     }
-    const own = this.textAt(at(first)) ?? this.textAt(`/usr/local/bin/${first}`);
     if (own !== null) return !NAMES_CONFIG.test(own.replace(/^\s*#.*/gm, "")) && !CONFIG_PATH.test(directory);
     if (isInert) return true;
     const mayNameConfig =

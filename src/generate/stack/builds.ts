@@ -12,6 +12,7 @@ import { entrypointObstacle } from "../build/start.ts";
 import { isInternalName } from "../calls.ts";
 import type { ReadText } from "../plan.ts";
 import { configRoutes } from "./config-routes.ts";
+import { withImageCheck } from "./health.ts";
 import { mountsOf, proxyFiles, type Service, type Stack } from "./load.ts";
 import { hasName, isExtraHost, isServiceName, seesOthers, sharesNetwork } from "./names.ts";
 import { offeredPorts, textsByTarget } from "./routes.ts";
@@ -92,5 +93,9 @@ export function withBuilds(stack: Stack, readText: ReadText): Stack {
     ];
     return { ...service, built, image: builtInImage(built.stage!.base), proxy: built.proxy.name, files };
   });
-  return { ...stack, services, warnings: [...stack.warnings, ...sources.warnings()] };
+  return {
+    ...stack,
+    services: services.map((one) => withImageCheck(one, stack)),
+    warnings: [...stack.warnings, ...sources.warnings()],
+  };
 }

@@ -7,6 +7,7 @@ import { type DeclaredCall, declaredCalls, distinctCalls } from "../../lab/decla
 import { hasFixedPorts, type Listening, listening } from "../../lab/declared/listeners.ts";
 import type { ImageTopology } from "../../lab/file/topology.ts";
 import type { ListedCall } from "../../lab/lab.ts";
+import { type Doubt, guessed } from "../../lab/verdict.ts";
 import { networkNames } from "../../userland/docker/stack/convert.ts";
 import { dictOf, textsOf } from "../../userland/docker/stack/normalise.ts";
 import { groupBy } from "../../util/group-by.ts";
@@ -43,7 +44,9 @@ type Matched = DeclaredCall & Pick<ServiceCall, "from" | "caller" | "server">;
 const STAND_IN_PORT = 80;
 
 const isStopped = ({ keys }: Service): boolean => dictOf(keys.deploy).replicas === 0;
-const dependsOn = ({ keys }: Service, { name }: Service): boolean => textsOf(keys.depends_on).includes(name);
+/** Returns the key that says that one service needs another. A swarm ignores both keys, but they show a call. */
+const dependency = ({ keys }: Service, { name }: Service): string | undefined =>
+  ["depends_on", "links"].find((key) => textsOf(keys[key]).some((one) => one.split(":")[0] === name));
 const isShared = ({ caller, source, origin }: Matched): boolean =>
   source === "variable" && caller.declared.shared.has(origin);
 
@@ -177,16 +180,69 @@ function matchedCalls(caller: Service, draft: Draft): Matched[] {
   return [...matched, ...stray.map((call) => ({ ...call, from, caller, server: caller }))];
 }
 
+/** Returns the calls that only `depends_on` or `links` shows, because the host is in the source code. */
+function dependencyCalls(
+  caller: Service,
+  named: readonly Matched[],
+  { stack, name, warnings }: Draft,
+): Matched[] {
+  // A proxy follows its configuration. The other keys often only order the start, and so point at a caller or a job.
+  if (caller.proxy !== undefined) return [];
+  const isNamed = (from: Service, to: Service): boolean =>
+    named.some((call) => call.caller === from && call.server === to && !call.isOptional);
+  return stack.services.flatMap((server): Matched | [] => {
+    const origin = dependency(caller, server);
+    const isProxy = (server.proxy ?? server.replacedProxy) !== undefined;
+    if (origin === undefined || isProxy || isStopped(server) || !sharesNetwork(stack, caller, server))
+      return [];
+    if (isNamed(caller, server) || isNamed(server, caller)) return [];
+    const called = named.flatMap((call) => (call.server === server && !call.isOptional && call.port) || []);
+    const port = called.at(0) ?? namedPorts(server).at(0);
+    if (port === undefined) {
+      warnings.push(
+        `the lab makes no call for ${origin} of ${caller.name}, because no port of ${server.name} is known`,
+      );
+      return [];
+    }
+    const endpoint = {
+      host: server.name,
+      port,
+      protocol: "tcp",
+      isPortGuessed: false,
+      isOptional: false,
+    } as const;
+    return { ...endpoint, source: "command", origin, from: `${name}_${caller.name}`, caller, server };
+  });
+}
+
+/** The lab makes the call that the user has meant. */
+const misreadDoubts = (calls: readonly Matched[]): Doubt[] =>
+  calls
+    .filter(
+      ({ caller, source, origin, isOptional }) =>
+        source === "variable" && !isOptional && caller.declared.misread.has(origin),
+    )
+    .map(({ caller, origin }) =>
+      guessed(
+        `a swarm gives ${caller.name} the variable ${origin} as it is written, with its quotes or comment, so the real call may fail`,
+        "write only NAME=VALUE, or delete this entry if the program removes them",
+      ),
+    );
+
 /** Returns the calls that the lab makes. A call that may not be needed and cannot work becomes a warning. */
 export function serviceCalls(draft: Draft): ServiceCall[] {
   const { stack, warnings } = draft;
   const running = stack.services.filter((one) => !isStopped(one));
-  const all = running.flatMap((caller) => matchedCalls(caller, draft));
+  const named = running.flatMap((caller) => matchedCalls(caller, draft));
+  const all = running.flatMap((caller) => [
+    ...named.filter((call) => call.caller === caller),
+    ...dependencyCalls(caller, named, draft),
+  ]);
   const isLinked = ({ caller, server }: Matched): boolean => sharesNetwork(stack, caller, server);
   // A shared variable may be meant only for the services that can use it.
   const isForOthers = (call: Matched): boolean =>
     isShared(call) &&
-    !dependsOn(call.caller, call.server) &&
+    dependency(call.caller, call.server) === undefined &&
     running.some(
       (other) =>
         other !== call.server &&
@@ -205,7 +261,7 @@ export function serviceCalls(draft: Draft): ServiceCall[] {
   });
   for (const caller of running)
     for (const server of running.filter(
-      (one) => dependsOn(caller, one) && !sharesNetwork(stack, caller, one),
+      (one) => dependency(caller, one) !== undefined && !sharesNetwork(stack, caller, one),
     ))
       if (!all.some((call) => call.caller === caller && call.server === server)) {
         warnings.push(`${caller.name} depends on ${server.name}, but the two share no network`);
@@ -214,10 +270,11 @@ export function serviceCalls(draft: Draft): ServiceCall[] {
           host: server.name,
           port: null,
           protocol: "tcp",
-          origin: "depends_on",
+          origin: dependency(caller, server)!,
           isOptional: true,
         });
       }
+  draft.doubts.push(...misreadDoubts(made));
   return distinctCalls(distinctCalls(made).map((call) => withPort(call, draft)));
 }
 

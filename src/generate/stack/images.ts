@@ -13,7 +13,7 @@ import { startDoubt } from "../build/start.ts";
 import { runsOwnProgram, standInDoubts, unexposedDoubts } from "../images.ts";
 import type { Input } from "../plan.ts";
 import type { ServiceCall } from "./calls.ts";
-import { checkCalls } from "./health.ts";
+import { checkCalls, imageReplacements } from "./health.ts";
 import type { Service } from "./load.ts";
 import { OVERRIDES } from "./overrides.ts";
 import type { Draft } from "./read.ts";
@@ -157,6 +157,7 @@ export function declareImages(
   for (const service of draft.stack.services) {
     const { keys, image, ports, proxy } = service;
     checkInputs(service, draft);
+    draft.replaced.push(...imageReplacements(service));
     if (proxy !== undefined) continue;
     const repository = repositoryOf(String(keys.image));
     const expected = expectedPorts(service, draft);

@@ -7,6 +7,8 @@ import { builtInImage } from "../../host/images/images.ts";
 import type { Upstream } from "../../lab/declared/upstreams.ts";
 import type { PortConfig } from "../../swarm/api/objects.ts";
 import { TEXTS_29 } from "../../swarm/profile/command-texts.ts";
+import { keyValue } from "../../userland/command/key-value.ts";
+import { settingLines } from "../../userland/docker/local-files.ts";
 import { type ComposeFile, loadCompose } from "../../userland/docker/stack/compose-file.ts";
 import { composeYaml } from "../../userland/docker/stack/compose-yaml.ts";
 import { portsOf } from "../../userland/docker/stack/convert.ts";
@@ -33,6 +35,8 @@ import { keptVariables } from "./variables.ts";
 interface Declared extends Start {
   /** The variables that it gets from an `env_file` or a YAML anchor. */
   readonly shared: ReadonlySet<string>;
+  /** The variables that a swarm passes on with their quotes or comments. `env` has what Compose makes of them. */
+  readonly misread: ReadonlySet<string>;
 }
 
 export interface Service {
@@ -41,6 +45,8 @@ export interface Service {
   readonly env: ReadonlyMap<string, string>;
   readonly declared: Declared;
   readonly built?: BuiltImage;
+  /** The keys of its health check, except the test, that only its Dockerfile has. */
+  readonly checkTiming?: Dict;
   /** Null if the image is unknown. */
   readonly image: ImageSpec | null;
   readonly proxy: ProxyName | undefined;
@@ -93,8 +99,13 @@ function guess(name: string, use: string, index: number): string {
   return /Host\w*(?:\(`|:)[^`]*§(?![.-])/.test(use) ? `${word}.example` : word;
 }
 
-export const readEnv = (path: string, readText: ReadText): Dict =>
-  existsSync(path) && statSync(path).isFile() ? parseEnvFile(readText(path)) : {};
+const textOf = (path: string, readText: ReadText): string =>
+  existsSync(path) && statSync(path).isFile() ? readText(path) : "";
+
+export const readEnv = (path: string, readText: ReadText): Dict => parseEnvFile(textOf(path, readText));
+
+/** Reads an `env_file` as `docker stack deploy` does, which knows no quotes. */
+const literalEnv = (text: string): Dict => Object.fromEntries(settingLines(text).map(keyValue));
 
 const usesIn = (sources: readonly StackFile[]): ReturnType<typeof variablesIn> =>
   sources.flatMap(({ written }) => variablesIn(written));
@@ -170,7 +181,7 @@ const envOf = (sources: readonly unknown[]): Map<string, string> =>
     sources.flatMap((one) => Object.entries(dictOf(one))).map(([key, value]) => [key, String(value ?? "")]),
   );
 
-type Declarer = (service: string, envFiles: readonly Dict[]) => Declared;
+type Declarer = (service: string, envFiles: readonly string[]) => Declared;
 
 /** Calls must not rest on the values that the lab invents. `given` are those of `.env`. */
 function declarer(sources: readonly StackFile[], given: Dict): Declarer {
@@ -193,7 +204,11 @@ function declarer(sources: readonly StackFile[], given: Dict): Declarer {
       name,
       value ?? values.get(name) ?? `$${name}`,
     ]);
-    const env = envOf([...envFiles, Object.fromEntries(own)]);
+    const [env, literal] = [parseEnvFile, literalEnv].map((parse) =>
+      envOf([...envFiles.map(parse), Object.fromEntries(own)]),
+    );
+    const isMisread = (name: string): boolean =>
+      literal.get(name)?.trim() !== env.get(name)!.trim() || /^(["']).*\1$/.test(env.get(name)!);
     const isShared = (name: string): boolean =>
       !Object.hasOwn(dictOf(keys.environment), name) || (hasAliases && count(text, name) < count(all, name));
     return {
@@ -201,6 +216,7 @@ function declarer(sources: readonly StackFile[], given: Dict): Declarer {
       argv: [...textsOf(keys.entrypoint), ...textsOf(keys.command)],
       hasEntrypoint: keys.entrypoint !== undefined,
       shared: new Set([...env.keys()].filter(isShared)),
+      misread: new Set([...env.keys()].filter(isMisread)),
     };
   };
 }
@@ -225,13 +241,13 @@ export function loadStack(files: readonly InputFile[], readText: ReadText): Stac
   const services = [...compose.services].map(([name, keys]): Service => {
     const image = builtInImage(String(keys.image));
     const proxy = proxyIn(image);
-    const envFiles = textsOf(keys.env_file).map((file) => readEnv(join(compose.dir, file), readText));
+    const envFiles = textsOf(keys.env_file).map((file) => textOf(join(compose.dir, file), readText));
     const ports = listOf(keys.ports).flatMap(portsOf);
     const files = proxy === undefined ? { files: [], missing: [] } : proxyFiles(keys, compose, readText);
     return {
       name,
       keys,
-      env: envOf([...envFiles, keys.environment]),
+      env: envOf([...envFiles.map(literalEnv), keys.environment]),
       declared: declare(name, envFiles),
       image,
       proxy,

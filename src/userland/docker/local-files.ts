@@ -28,6 +28,11 @@ export function readFile(name: string, context: Caller): string | null {
 export function readLines(name: string, context: Caller): string[] {
   const text = readFile(name, context);
   if (text === null) throw new UsageError(`open ${name}: no such file or directory`, 1);
+  return settingLines(text);
+}
+
+/** Returns the lines of an env or label file, without its comments. */
+export function settingLines(text: string): string[] {
   return text
     .split("\n")
     .map((line) => line.replace(/\r$/, "").trimStart())

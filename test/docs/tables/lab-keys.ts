@@ -161,6 +161,7 @@ const IMAGE: Descriptions = {
     "None",
     "Files that the lab reads in place, such as `{ /etc/nginx/nginx.conf: web/nginx.conf }`.",
   ],
+  variables: ["map", "None", "The values that replace `$NAME` in those files, as with `envsubst`."],
 };
 
 const SECTIONS: Readonly<Record<string, readonly [readonly string[], Descriptions]>> = {
