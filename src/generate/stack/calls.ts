@@ -24,7 +24,7 @@ import {
 import { runsOwnProgram } from "../images.ts";
 import { type Section, sh } from "../plan.ts";
 import { checkCalls, checkLineOf } from "./health.ts";
-import { mountsOf, type Service } from "./load.ts";
+import { baseOf, mountsOf, type Service } from "./load.ts";
 import { hasName, isExtraHost, isServiceName, seesOthers, sharesNetwork } from "./names.ts";
 import type { Draft } from "./read.ts";
 import { offeredPorts, textsByTarget } from "./routes.ts";
@@ -215,6 +215,18 @@ function dependencyCalls(
   });
 }
 
+/** A load would pass without a database that only the source code names. */
+function uncalledWarnings(running: readonly Service[], calls: readonly Matched[], { stack }: Draft): string[] {
+  return running
+    .filter((one) => hasFixedPorts(baseOf(one)) && !calls.some(({ server }) => server === one))
+    .flatMap((server) => {
+      const peers = running.filter((one) => one !== server && sharesNetwork(stack, one, server));
+      return peers.length === 0
+        ? []
+        : `no setting names ${server.name}, so no request calls it. Add it to \`depends_on\` of each service that does, and create the lab again`;
+    });
+}
+
 /** The lab makes the call that the user has meant. */
 const misreadDoubts = (calls: readonly Matched[]): Doubt[] =>
   calls
@@ -275,6 +287,7 @@ export function serviceCalls(draft: Draft): ServiceCall[] {
         });
       }
   draft.doubts.push(...misreadDoubts(made));
+  if (draft.sites !== undefined) warnings.push(...uncalledWarnings(running, made, draft));
   return distinctCalls(distinctCalls(made).map((call) => withPort(call, draft)));
 }
 
@@ -291,7 +304,7 @@ export function workloadsOf(
     const tcp = declared.get(repositoryOf(String(keys.image)))?.http ?? image?.tcp ?? [];
     return {
       name: `${name}_${service.name}`,
-      kind: workloadKind((proxy ?? replacedProxy) !== undefined, image),
+      kind: workloadKind((proxy ?? replacedProxy) !== undefined, baseOf(service)),
       hosts: [service.name, ...calls.flatMap(({ server, host }) => (server === service ? host : []))],
       ports: new Map([tcp, offeredPorts(service)].flat().map((port) => [port, `${service.name}:${port}`])),
       published: ports.flatMap(({ publishedPort }) => publishedPort || []),

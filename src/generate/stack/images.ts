@@ -14,7 +14,7 @@ import { runsOwnProgram, standInDoubts, unexposedDoubts } from "../images.ts";
 import type { Input } from "../plan.ts";
 import type { ServiceCall } from "./calls.ts";
 import { checkCalls, imageReplacements } from "./health.ts";
-import type { Service } from "./load.ts";
+import { baseOf, type Service } from "./load.ts";
 import { OVERRIDES } from "./overrides.ts";
 import type { Draft } from "./read.ts";
 import { configText, offeredPorts } from "./routes.ts";
@@ -179,7 +179,8 @@ export function declareImages(
     const exposed = (service.built?.stage?.exposed ?? []).flatMap(({ port, protocol }) =>
       protocol === "tcp" ? port : [],
     );
-    const named = [...checked, ...exposed].filter((port) => port < 65536);
+    const inherited = image === null && hasFixedPorts(baseOf(service)) ? baseOf(service)!.tcp : [];
+    const named = [...checked, ...exposed, ...inherited].filter((port) => port < 65536);
     // The port of a caller is no evidence against the server's own files.
     const isContradicted =
       offeredPorts(service).length === 0 && calls.some((one) => one.server === service && one.isContradicted);

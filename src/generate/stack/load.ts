@@ -64,6 +64,10 @@ export interface Service {
   readonly missing: readonly string[];
 }
 
+/** Returns the well-known image that a service runs or extends, or null. */
+export const baseOf = ({ built, image }: Service): ImageSpec | null =>
+  built?.stage === undefined ? image : builtInImage(built.stage.base);
+
 export interface StackFile extends InputFile {
   /** The content before interpolation. */
   readonly written: Dict;
