@@ -24,6 +24,6 @@ export function addDirectory(directory: string): void {
   // vitest leaves an installed package to Node.js, but would spend 20 s on transforming a linked one.
   const config = "export default { test: { server: { deps: { external: [/\\/dist\\//] } } } };";
   writeFileSync(join(directory, "vitest.config.js"), config);
-  for (const path of findPaths("captures/**/*.md", "captures/*.pcap"))
+  for (const path of findPaths("captures/**/*.md", "captures/*.pcap", "captures/*.pcap.gz"))
     cpSync(join(ROOT, path), join(directory, path));
 }

@@ -15,6 +15,7 @@ import { deployment, service } from "../cli/projects.ts";
 
 const root = tempDirectory();
 const captured = (name: string): string => join(import.meta.dirname, "captures", `${name}.gz`);
+const NODE = join(import.meta.dirname, "../../captures/request.pcap.gz");
 
 const BOTH = { DB_HOST: "db", REDIS_HOST: "cache" };
 const WEB = { ...BOTH, API_URL: "http://api:4000" };
@@ -51,11 +52,14 @@ const TIMES = {
 };
 
 test.each([
-  ["a node that shows each packet on a veth, a bridge and VXLAN", ["node.pcap"]],
-  ["a node with IPv6, retransmissions and a health check during the request", ["lossy-ipv6.pcapng"]],
-  ["two containers", ["api.pcap", "web.pcap"]],
-])("measures the last request in %s", async (_, names) => {
-  const { times, calls, output, text } = await measure(stackWith(), ...names.map(captured));
+  ["a node that shows each packet on a veth, a bridge and VXLAN", [NODE]],
+  [
+    "a node with IPv6, retransmissions and a health check during the request",
+    [captured("lossy-ipv6.pcapng")],
+  ],
+  ["two containers", [captured("api.pcap"), captured("web.pcap")]],
+])("measures the last request in %s", async (_, paths) => {
+  const { times, calls, output, text } = await measure(stackWith(), ...paths);
   expect(times).toEqual(TIMES);
   expect(calls["web > db:5432"]["keep-alive"]).toBe(false);
   expect(calls["api > db:5432"]["keep-alive"]).toBe(true);
@@ -74,10 +78,7 @@ test("a capture at a server leaves the other calls of its caller unmeasured", as
 test("adds a call that no setting declares, and reports a server that the stack lacks", async () => {
   const web = { ...SERVICES.web, environment: { API_URL: WEB.API_URL } };
   const api = { ...SERVICES.api, environment: { DB_HOST: "db" } };
-  const { calls, output } = await measure(
-    stackWith({ web, api, worker: undefined, cache: undefined }),
-    captured("node.pcap"),
-  );
+  const { calls, output } = await measure(stackWith({ web, api, worker: undefined, cache: undefined }), NODE);
   expect(calls["web > db:5432"]).toMatchObject({ origin: "the capture", times: 7 });
   expect(calls["api > db:5432"].times).toBe(5);
   expect(output).toContain('{ from: app_web, to: "172.18.0.4:6379", times: 3,');
@@ -85,7 +86,7 @@ test("adds a call that no setting declares, and reports a server that the stack 
 
 test("guesses neither of two servers with one port", async () => {
   const web = { ...SERVICES.web, environment: { ...WEB, QUEUE_URL: "redis://queue" } };
-  const { times, output } = await measure(stackWith({ web, queue: SERVICES.cache }), captured("node.pcap"));
+  const { times, output } = await measure(stackWith({ web, queue: SERVICES.cache }), NODE);
   expect(times).toEqual({ ...TIMES, "web > cache:6379": undefined });
   expect(output).toContain("cannot tell app_web > cache:6379 and app_web > queue:6379 apart");
 });
@@ -107,7 +108,7 @@ test("measures the calls of manifests, also at the target port of a Service", as
     service("db", 5432, {}),
     service("cache", 6379, {}),
   ];
-  const { times } = await measure(objects.map((one) => stringify(one)).join("---\n"), captured("node.pcap"));
+  const { times } = await measure(objects.map((one) => stringify(one)).join("---\n"), NODE);
   expect(times).toEqual({ ...TIMES, "web > api:4000": undefined, "web > api:80": 2 });
 });
 

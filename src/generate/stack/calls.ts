@@ -216,7 +216,11 @@ function dependencyCalls(
 }
 
 /** A load would pass without a database that only the source code names. */
-function uncalledWarnings(running: readonly Service[], calls: readonly Matched[], { stack }: Draft): string[] {
+function uncalledWarnings(
+  running: readonly Service[],
+  calls: readonly Matched[],
+  { stack }: Draft,
+): string[] {
   return running
     .filter((one) => hasFixedPorts(baseOf(one)) && !calls.some(({ server }) => server === one))
     .flatMap((server) => {
