@@ -168,7 +168,7 @@ test("the advice to enable a unit first removes its copy", async () => {
 });
 
 test.each([
-  ["10.1.0.50", 2],
+  ["10.1.0.50", 1],
   ["10.1.0.10", 0],
 ])(
   "with vrrp_strict, requests for %s end with status %i, and a tracked script may fail",

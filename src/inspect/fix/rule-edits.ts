@@ -10,6 +10,7 @@ import type { NatTarget } from "../../engine/netfilter/xt/target/nat.ts";
 import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import { onlyValue, tests } from "../../lab/rules/conditions.ts";
 import { baseChainsBeside, programOf, type RuleView, specText } from "../../lab/rules/view.ts";
+import { isKeepalivedTable } from "../../userland/net/keepalived/firewall.ts";
 import { ruleText } from "../../userland/net/nft/list.ts";
 import { HOOK_NAMES } from "../../userland/net/nft/parse/hook.ts";
 import { identityOf, type Placement } from "../state/missing-rules.ts";
@@ -37,9 +38,13 @@ function directEdit(rule: RuleView, verb: string, ...words: Word[]): Step[] {
   return nft(ns, origin.chain.table, verb, "rule", chain, ...lasting);
 }
 
-/** The kernel lets only one program change a table with the flag `owner`, and firewalld undoes changes at its next reload. */
-const isOwned = (rule: RuleView): boolean =>
-  isFirewallds(rule) || (rule.origin.tool === "nft" && rule.origin.chain.table.flags.includes("owner"));
+/** The kernel lets only one program change a table with the flag `owner`. firewalld and keepalived undo changes when they reload. */
+function isOwned(rule: RuleView): boolean {
+  const table = rule.origin.tool === "nft" ? rule.origin.chain.table : null;
+  return (
+    isFirewallds(rule) || (table !== null && (table.flags.includes("owner") || isKeepalivedTable(table)))
+  );
+}
 
 const edit: typeof directEdit = (rule, ...words) => (isOwned(rule) ? [] : directEdit(rule, ...words));
 

@@ -97,9 +97,6 @@ test.each([
   [virtual(81, "hysteresis 1"), "10.0.0.80:80", ""],
   [virtual(81, "lb_algo mh"), "10.0.0.80:81", expect.stringContaining("lb_algo mh")],
   [virtual(81, "lb_algo mh"), "10.0.0.80:80", ""],
-  ["global_defs { vrrp_strict }", "10.0.0.80", "vrrp_strict"],
-  [instance(1, "no_accept"), "10.1.0.80", "no_accept"],
-  [instance(1, "no_accept"), "10.0.0.80", ""],
   [instance(1, "use_vmac"), "10.1.0.80", "use_vmac"],
   [instance(1, "use_vmac"), "10.0.0.80", ""],
 ])("keepalived's %s leaves a request for %s with a doubt about %j", (block, to, expected) => {

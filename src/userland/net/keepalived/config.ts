@@ -21,6 +21,9 @@ import {
 
 export type { VrrpState } from "./tracking.ts";
 
+/** The priority of the router that owns the addresses. */
+export const PRIORITY_OWNER = 255;
+
 export interface VirtualAddress {
   /** The address as an int32. */
   readonly local: number;
@@ -42,6 +45,8 @@ export interface InstanceConfig extends Tracking {
   /** True with `state MASTER`. Only the owner of the addresses then skips the wait for another master. */
   readonly startsAsMaster: boolean;
   readonly preempts: boolean;
+  /** The keyword that turns accept mode off, so that the master drops its own packets for the addresses, or null. */
+  readonly blockedBy: string | null;
   /** The cleartext password, or null without authentication. */
   readonly password: string | null;
   readonly addresses: readonly VirtualAddress[];
@@ -95,6 +100,28 @@ function passwordOf(instance: Statement): string | null {
   return find(settings, "auth_type") === undefined ? null : (find(settings, "auth_pass")?.args[0] ?? "");
 }
 
+function priorityOf(instance: Statement, state: string | undefined): number {
+  const given = find(instance, "priority");
+  return given === undefined && state === "MASTER"
+    ? PRIORITY_OWNER
+    : integerOf(given, 1, PRIORITY_OWNER, 100);
+}
+
+/** Returns the keyword that puts an instance into strict mode, or null. */
+function strictnessOf(instance: Statement): string | null {
+  const own = find(instance, "strict_mode");
+  if (own === undefined) return globalsOf(instance.file, "vrrp_strict").at(0)?.keyword ?? null;
+  return /^(?:off|false|no)$/i.test(own.args[0] ?? "") ? null : own.keyword;
+}
+
+/** VRRP version 2 has no accept mode, so `accept` lifts strict mode only with version 3. */
+function blockerOf(instance: Statement, strict: string | null): string | null {
+  const given = find(instance, "accept", "no_accept")?.keyword;
+  if (given === "no_accept") return given;
+  const version = find(instance, "version") ?? globalsOf(instance.file, "vrrp_version").at(-1);
+  return given === "accept" && version?.args[0] === "3" ? null : strict;
+}
+
 /** Returns the blocks with a keyword. Of those with the same name, only the first counts. */
 export const namedBlocks = (all: readonly Statement[], keyword: string): Statement[] =>
   firstOfEach(
@@ -126,7 +153,11 @@ export function instanceOf(instance: Statement, groups: readonly GroupConfig[], 
   const dev = deviceOf(ns, link, link.args[0]);
   const interval = find(instance, "advert_int");
   if (interval !== undefined && Number(interval.args[0]) % 1 > 0) throw unmodelled(interval);
-  const startsAsMaster = find(instance, "state")?.args[0] === "MASTER";
+  const strict = strictnessOf(instance);
+  const state = find(instance, "state")?.args[0];
+  const priority = priorityOf(instance, state);
+  const isOwner = priority === PRIORITY_OWNER;
+  const startsAsMaster = state === undefined || strict !== null ? isOwner : state === "MASTER";
   const group = groups.find(({ members }) => members.includes(name));
   const tracking = group === undefined ? trackingOf(instance, ns) : memberTracking(instance, group.block, ns);
   if (tracking.links.some((one) => one.name === dev.name && one.weight !== 0))
@@ -139,12 +170,13 @@ export function instanceOf(instance: Statement, groups: readonly GroupConfig[], 
     name,
     dev,
     vrid: requiredInteger(required(instance, "virtual_router_id"), 1, 255),
-    priority: integerOf(find(instance, "priority"), 1, 255, 100),
+    priority,
     intervalSec: integerOf(interval, 1, 255),
     startsAsMaster,
     // keepalived ignores nopreempt on an instance that is configured to start as master.
     preempts: startsAsMaster || find(instance, "nopreempt", "preempt")?.keyword !== "nopreempt",
-    password: passwordOf(instance),
+    blockedBy: isOwner ? null : blockerOf(instance, strict),
+    password: strict === null ? passwordOf(instance) : null,
     addresses: [...advertised, ...excluded],
     advertised: advertised.map(({ local }) => local),
     source: source === undefined ? 0 : hostOf(source, source.args[0]),

@@ -13,14 +13,14 @@ import type { ProgramEvent } from "../../../host/program-event.ts";
 import { unlessSysError } from "../../../util/errors.ts";
 import { advertisement, priorityOf, VRRP_GROUP } from "./advertisement.ts";
 import { cloudWatch } from "./cloud-watch.ts";
-import type { InstanceConfig, VrrpState } from "./config.ts";
+import { type InstanceConfig, PRIORITY_OWNER, type VrrpState } from "./config.ts";
+import type { Firewall } from "./firewall.ts";
 import type { Script } from "./script.ts";
 import type { SyncDaemons } from "./sync-daemon.ts";
 import { TrackedScript } from "./tracked-script.ts";
 import { adjustmentOf } from "./tracking.ts";
 
-/** The priority of the router that owns the addresses, and the one with which a master resigns. */
-export const PRIORITY_OWNER = 255;
+/** The priority with which a master resigns. */
 const PRIORITY_RESIGN = 0;
 /** A new master sends this many gratuitous ARP requests, and repeats them after the delay. */
 const GARP_REPEAT = 5;
@@ -40,6 +40,7 @@ export class VrrpInstance {
   readonly scripts: readonly TrackedScript[];
   readonly config: InstanceConfig;
   private readonly host: InstanceHost;
+  private readonly firewall: Firewall;
   /** The IPVS daemons that follow its state. */
   syncDaemons: SyncDaemons | null = null;
   state: VrrpState | null = null;
@@ -55,7 +56,8 @@ export class VrrpInstance {
   private ipId = 0;
   private watch: HookEntry | null = null;
 
-  constructor(config: InstanceConfig, sk: RawSock, host: InstanceHost) {
+  constructor(config: InstanceConfig, sk: RawSock, host: InstanceHost, firewall: Firewall) {
+    this.firewall = firewall;
     this.config = config;
     this.sk = sk;
     this.host = host;
@@ -241,6 +243,7 @@ export class VrrpInstance {
 
   private takeOver(): void {
     this.advertise(this.priority);
+    this.firewall.block(this.config);
     for (const address of this.config.addresses) this.attempt(() => addressReplace(address.dev, address));
     for (const { local } of this.config.addresses) this.host.report("address-moved", formatIp4(local));
     this.enter("MASTER", this.config.intervalSec * SEC);
@@ -252,6 +255,7 @@ export class VrrpInstance {
     this.watch = null;
     for (const { dev, local, prefixLen } of this.config.addresses)
       this.attempt(() => addressDel(dev, local, prefixLen));
+    this.firewall.unblock(this.config);
   }
 
   private advertise(priority: number): void {

@@ -17,6 +17,7 @@ import { IPPROTO_VRRP } from "./advertisement.ts";
 import { type ConfigFile, parseConfig, type Statement } from "./blocks.ts";
 import { type GroupConfig, groupsOf, type InstanceConfig, instanceOf, namedBlocks } from "./config.ts";
 import { dormantSettings } from "./dormant.ts";
+import { Firewall } from "./firewall.ts";
 import { watchServer } from "./health-check.ts";
 import { type InstanceHost, VrrpInstance } from "./instance.ts";
 import { noteRun } from "./latest-runs.ts";
@@ -118,10 +119,11 @@ class Daemon implements InstanceHost {
     // Woken when an interface, an address or the result of a script changes.
     const changed = new WaitQueue();
     const { ns } = process;
+    const firewall = new Firewall(ns, file);
     const instances = configs.map((config) => {
       const sk = openRaw(process, IPPROTO_VRRP);
       sk.daemon = NAME;
-      return new VrrpInstance(config, sk, this);
+      return new VrrpInstance(config, sk, this, firewall);
     });
     const groups = groupConfigs.map((config) => new SyncGroup(config, instances, this));
     // A check is meant to fail in an outage, and its first run may precede the start of the server that it watches.
@@ -159,6 +161,7 @@ class Daemon implements InstanceHost {
     } catch (error) {
       if (!(error instanceof KilledError) || error.signal === SIGKILL) throw error;
       for (const instance of instances) instance.stop();
+      firewall.stop();
       for (const group of groups) group.notify("STOP");
       for (const service of services) service.remove();
       syncDaemons?.run([]);

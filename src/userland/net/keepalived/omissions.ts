@@ -14,7 +14,6 @@ import type { ToolContext } from "../../command/tool.ts";
 import { BlockTraffic } from "./block-traffic.ts";
 import type { ConfigFile, Statement } from "./blocks.ts";
 import type { GroupConfig, InstanceConfig } from "./config.ts";
-import { PRIORITY_OWNER } from "./instance.ts";
 import type { Line } from "./lines.ts";
 import { ELECTION, hasKeywords, KEEPALIVED_SUPPORT, keyOf, LAB_WIDE, LEFT_OUT } from "./support.ts";
 import { find, globalsOf, itemsOf } from "./values.ts";
@@ -40,8 +39,6 @@ export class Omissions {
   private readonly leftOut = new Map<Statement, NotModelledError>();
   private readonly instances = new Map<Statement, InstanceConfig>();
   private readonly traffic = new Map<Statement, BlockTraffic>();
-  /** The packets that the machine itself receives for each virtual address. */
-  private readonly delivered = new Map<number, BlockTraffic>();
 
   constructor({ ns, machine }: ToolContext, groups: readonly GroupConfig[]) {
     this.ns = ns;
@@ -51,7 +48,7 @@ export class Omissions {
 
   /** The hooks that find the traffic of the blocks with a doubt. */
   get hooks(): HookEntry[] {
-    return [...this.traffic.values(), ...this.delivered.values()].flatMap(({ hooks }) => hooks);
+    return [...this.traffic.values()].flatMap(({ hooks }) => hooks);
   }
 
   /** Reads blocks. It leaves out one with a value that is not modelled, such as an IPv6 address. */
@@ -126,22 +123,9 @@ export class Omissions {
       const meetings = this.ns.kernel.noteIfMet(keywordName(keyword), group.remark || IGNORED, group.effect);
       if (LAB_WIDE.includes(group)) meetOnMachine(meetings, this.machine);
       else if (ELECTION.includes(group)) meetings.meetIn(this.ns);
-      else if (group.effect === "blocks") this.meetAtAddresses(meetings, top);
       else this.meetInBlock(meetings, top);
     }
     if (hasKeywords(keyword)) for (const inner of block) this.noteKeyword(inner, keyword, top);
-  }
-
-  /** Without accept mode, a master still forwards. Strict mode also rejects unicast peers, which changes the election. */
-  private meetAtAddresses(meetings: Meetings, top: Statement): void {
-    for (const [block, { addresses, priority, peers }] of this.instances) {
-      if (top.keyword !== "global_defs" && top !== block) continue;
-      if (peers.length > 0) this.meetInBlock(meetings, block);
-      for (const { local } of priority === PRIORITY_OWNER ? [] : addresses) {
-        if (!this.delivered.has(local)) this.delivered.set(local, BlockTraffic.ofVirtualServer(local, 0));
-        meetings.meetIn(this.delivered.get(local)!);
-      }
-    }
   }
 
   /** Falls back to all packets of the namespace, if a block has no traffic of its own. */

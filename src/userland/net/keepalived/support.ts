@@ -74,6 +74,10 @@ const MODELLED: readonly SettingGroup[] = [
     lvs_sync_daemon_interface, version 2`,
     "intervals are whole seconds, and addresses take `dev`, `label`, `brd`, `no_track` and `scope global`",
   ),
+  modelled(
+    "global_defs.vrrp_strict, global_defs.nftables, global_defs.nftables_priority, vrrp_instance.strict_mode, vrrp_instance.no_accept",
+    "the master drops its own packets for the addresses, in a table of nftables",
+  ),
   modelled("vrrp_sync_group.: group, sync_group_tracking_weight, global_tracking"),
   modelled(inEach(VRRP, "track_script, track_interface"), "a weight cannot have `reverse`"),
   modelled(inEach(VRRP, "notify, notify_master, notify_backup, notify_fault, notify_stop")),
@@ -133,15 +137,14 @@ const WITHOUT_EFFECT: readonly SettingGroup[] = [
     `SSL, bfd_instance, track_file, track_group, vrrp_track_file, vrrp_track_process, virtual_server_group,
     namespace_with_ipsets, vrrp_instance.old_unicast_checksum, HTTP_GET.enable_sni, ${inEach(
       "global_defs",
-      `default_interface, disable_local_igmp, vrrp_iptables, nftables, nftables_counters, nftables_ifindex,
-      nftables_priority, nftables_ipvs, nftables_ipvs_priority, nftables_ipvs_start_fwmark, vmac_prefix, vmac_addr_prefix,
+      `default_interface, disable_local_igmp, vrrp_iptables, nftables_counters, nftables_ifindex,
+      nftables_ipvs, nftables_ipvs_priority, nftables_ipvs_start_fwmark, vmac_prefix, vmac_addr_prefix,
       vrrp_mcast_group6, vrrp_gna_interval, startup_script_timeout, shutdown_script_timeout`,
     )}, ${inEach("url", "regex_no_match, regex_options, regex_min_offset, regex_max_offset, regex_stack")}`,
     "only the setting that uses them counts",
   ),
   noEffect(
-    `global_defs.vrrp_garp_interval 0, global_defs.vrrp_garp_master_delay 5, vrrp_instance.garp_master_delay 5,
-    vrrp_instance.strict_mode off, vrrp_instance.strict_mode false`,
+    `global_defs.vrrp_garp_interval 0, global_defs.vrrp_garp_master_delay 5, vrrp_instance.garp_master_delay 5`,
     "they repeat a default",
   ),
   noEffect(
@@ -173,11 +176,6 @@ export const KEEPALIVED_SUPPORT: SettingTable = new SettingTable([
     `garp_group, interface_up_down_delays, linkbeat_interfaces, linkbeat_use_polling, vrrp_sync_group.track_process,
     vrrp_script.init_fail, virtual_server.omega, virtual_server.ha_suspend, virtual_server.sorry_server_inhibit,
     HTTP_GET.fast_recovery`,
-  ),
-  notModelled(
-    "blocks",
-    "global_defs.vrrp_strict, vrrp_instance.strict_mode, vrrp_instance.no_accept",
-    "no rule drops the packets for a virtual address",
   ),
   notModelled("filters", "global_defs.lvs_flush", "the services of other programs stay"),
   notModelled(

@@ -156,7 +156,7 @@ export const SERVICES: Readonly<Record<string, ReportedFault>> = {
     ],
     causes: /^(dns|no-listener|no-backend) on n1$/,
   },
-  // Cause: with vrrp_strict, keepalived adds a rule that drops packets to the virtual address. The lab adds it by hand.
+  // Cause: with vrrp_strict, keepalived adds a rule that drops packets to the virtual address. The lab adds that of the iptables build by hand.
   // Fix: turn on accept mode, which omits the rule.
   "strict VRRP drops packets to the virtual address": {
     source: "https://github.com/acassen/keepalived/issues/474",
