@@ -69,8 +69,10 @@ export function omissionDoubt({
   remedy = `try ${isPlural ? "them" : "it"} on the real host`,
   isOpaque,
   step,
+  missing,
 }: Omission): Doubt {
-  if (step !== undefined) return step;
+  const own = step ?? missing;
+  if (own !== undefined) return own;
   const key = `assume-harmless: ["${plainName(what)}"]`;
   return {
     kind: "not-modelled",

@@ -34,6 +34,8 @@ export interface Omission {
   readonly meetings?: Meetings;
   /** Present if it is a step that failed or was skipped. */
   readonly step?: Doubt;
+  /** Present if it is an input that the lab lacks, and no feature. */
+  readonly missing?: Doubt;
   /** That step only sent requests or read state, so the lab is set up as its author meant. */
   readonly isTest?: boolean;
 }

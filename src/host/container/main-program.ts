@@ -5,6 +5,7 @@
 import { TIME_UNITS } from "../../engine/sim/time-units.ts";
 import { NotModelledError, SysError, strerror } from "../../util/errors.ts";
 import type { Files } from "../fs/file-system.ts";
+import { unknownMountsAt } from "../fs/unknown-mounts.ts";
 import { backlogOf } from "../images/backlog.ts";
 import { wildcardOf } from "../images/families.ts";
 import { guessPorts, portGuesses } from "../images/guessed-ports.ts";
@@ -192,6 +193,9 @@ function* exitImmediately(code = 0) {
   return code;
 }
 
+/** The files in which Traefik looks for its static options. */
+export const TRAEFIK_FILES = ["toml", "yaml", "yml"].map((end) => `/etc/traefik/traefik.${end}`);
+
 /** Configuration paths of the servers that are emulated with their configuration. */
 const CONFIGURATION = {
   nginx: /^\/(?:etc\/nginx|usr\/share\/nginx\/html)\//,
@@ -209,6 +213,8 @@ export function isConfigured(options: MainOptions, files: Files): boolean {
   const pattern = CONFIGURATION[spec.runs];
   // An empty mounted directory counts too, because the server reads it on each request.
   if (mounts.some(({ target }) => pattern.test(`${target}/`))) return true;
+  if (spec.runs === "traefik" && TRAEFIK_FILES.some((name) => unknownMountsAt(files, name).length > 0))
+    return true;
   if (spec.runs === "traefik" && [...words.command, ...env].some((arg) => /^(?:-|TRAEFIK_)/.test(arg)))
     return true;
   const defaults = imageFiles(spec);

@@ -30,6 +30,15 @@ export interface LazyWriter {
   update(files: FileSystem): void;
 }
 
+/** A mount of a container whose real contents the lab does not have. */
+export interface UnknownMount {
+  readonly target: string;
+  /** A noun phrase, such as `the bind source /srv/conf`. */
+  readonly source: string;
+  /** False once the lab has written a file there. */
+  isEmpty(): boolean;
+}
+
 export interface FileSystemOptions {
   /** The clock for modification times. By default, all of them are 0. */
   readonly now?: () => number;
@@ -55,6 +64,7 @@ export class FileSystem implements Files {
   readonly directories: ReadonlySet<string>;
   /** If false, `directories` is incomplete, and the parent of a new file is assumed to exist. */
   readonly requiresParent: boolean;
+  unknownMounts: readonly UnknownMount[] = [];
   lazyWriter: LazyWriter | null = null;
   /** If set, it is told of each new entry. */
   watcher: { created(name: string): void } | null = null;

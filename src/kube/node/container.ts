@@ -30,7 +30,14 @@ import { type ContainerStatus, preStopOf } from "../api/pod.ts";
 import type { ContainerSpec } from "../api/schema.ts";
 import { GRACE_SEC } from "../api/settings.ts";
 import type { Exposure } from "../control/exposure.ts";
-import { declaredVariables, expand, filesOf, hostnameOf, type Placement } from "./environment.ts";
+import {
+  declaredVariables,
+  expand,
+  filesOf,
+  hostnameOf,
+  type Placement,
+  unknownMounts,
+} from "./environment.ts";
 import { PROBER, Prober } from "./prober.ts";
 
 const FIRST_RESTART_NS = SEC;
@@ -142,6 +149,7 @@ export class PodContainer implements ContainerStatus {
       directories: imageDirectories(image),
       requiresParent: !image.closed,
     });
+    this.files.unknownMounts = unknownMounts(host, spec, this.files);
     this.pids = new PidNs();
     this.spawn(variables);
   }

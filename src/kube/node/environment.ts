@@ -8,6 +8,7 @@ import {
   LOCAL_HOSTS,
   parseResolvConf,
 } from "../../host/dns/resolver-files.ts";
+import type { FileSystem, UnknownMount } from "../../host/fs/file-system.ts";
 import type { Machine } from "../../host/machine.ts";
 import { fromBase64 } from "../../util/base64.ts";
 import { isMapping } from "../api/manifest.ts";
@@ -157,4 +158,31 @@ export function volumeFiles(
         files.set(`${target}/${path}`, data[key] ?? "");
   }
   return files;
+}
+
+/** Returns the volumes that are empty only because the lab lacks their contents. */
+export function unknownMounts(
+  { store, pod }: Placement,
+  { volumeMounts = [] }: ContainerSpec,
+  files: FileSystem,
+): UnknownMount[] {
+  return volumeMounts.flatMap(({ name, mountPath }) => {
+    const volume = pod.spec.volumes?.find((one) => one.name === name);
+    if (volume === undefined || field(volume, "emptyDir") !== undefined) return [];
+    const { configMap, secret } = volume;
+    const [kind, object] = secret
+      ? (["Secret", secret.secretName] as const)
+      : (["ConfigMap", configMap?.name] as const);
+    if (
+      object !== undefined &&
+      (field(configMap ?? secret, "optional") || store.get(kind, pod.namespace, object))
+    )
+      return [];
+    const target = mountPath.replace(/\/$/, "");
+    return {
+      target,
+      source: object === undefined ? `the contents of the volume ${name}` : `the ${kind} ${object}`,
+      isEmpty: () => ![...files.keys()].some((path) => path.startsWith(`${target}/`) && files.get(path)),
+    };
+  });
 }

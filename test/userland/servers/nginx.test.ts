@@ -113,6 +113,8 @@ test.each([
   ],
   [server("proxy_set_header Host"), 'unexpected "}" in /root/c.conf:2'],
   [server("return 200 $foo;"), 'unknown "foo" variable'],
+  [server("location ~ *.php { }"), 'pcre2_compile() failed: syntax error in "*.php" in /root/c.conf:2'],
+  [server("location ~ ^/(a { }"), 'pcre2_compile() failed: syntax error in "^/(a" in /root/c.conf:2'],
   [
     server("gzip yes;"),
     'invalid value "yes" in "gzip" directive, it must be "on" or "off" in /root/c.conf:2',

@@ -1,5 +1,6 @@
 /** The host paths of bind mounts. A lab lacks the real hosts' files, so it knows a path only once a machine has it. */
 
+import type { UnknownMount } from "../../../host/fs/file-system.ts";
 import { canonicalPath, plainName } from "../../../host/fs/paths.ts";
 import type { Machine } from "../../../host/machine.ts";
 import type { Mount } from "../../api/objects.ts";
@@ -17,6 +18,9 @@ function lacks({ files }: Machine, name: string): boolean {
     isWithin(key, name),
   );
 }
+
+const hasFiles = ({ files }: Machine, name: string): boolean =>
+  [...files.keys()].some((key) => isWithin(key, name) && !key.endsWith("/"));
 
 export class BindSources {
   /** For each Docker host, the directories that the lab has created in place of unknown paths. */
@@ -43,5 +47,16 @@ export class BindSources {
     if (!lacks(machine, name)) return;
     machine.files.set(`${name}/`, "");
     this.invented.get(machine)!.push(name);
+  }
+
+  /** Returns the mounts whose sources the lab has invented. */
+  unknownMounts(machine: Machine, mounts: readonly Mount[]): UnknownMount[] {
+    return mounts
+      .filter(({ type, source }) => type === "bind" && this.invented.get(machine)!.includes(nameOf(source)))
+      .map(({ source, target }) => ({
+        target,
+        source: `the bind source ${nameOf(source)}`,
+        isEmpty: () => !hasFiles(machine, nameOf(source)),
+      }));
   }
 }

@@ -18,6 +18,7 @@ export function filesOf(container: Container, { machine, volumes, fabric }: Dock
   const inMemory = tmpfs.map((target): Mount => ({ type: "tmpfs", source: "", target, readOnly: false }));
   const resolved = resolveMounts([...mounts, ...inMemory], volumes, machine.files);
   const files = new MountedFiles(resolved, spec, () => machine.kernel.sim.now);
+  files.unknownMounts = fabric.bindSources.unknownMounts(machine, mounts);
   // dockerd creates the working directory (container.SetupWorkingDirectory).
   if (settings.dir !== undefined && !isDirectory(files, settings.dir))
     files.set(`${absolutePath(settings.dir)}/`, "");

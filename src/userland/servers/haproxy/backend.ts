@@ -101,6 +101,9 @@ function* serversOf(
   const [, host, port = settings.lines("bind")[0]?.[0].split(":").at(-1) ?? 0] = /^(.*?)(?::(\d*))?$/.exec(
     address,
   )!;
+  // Further forms name a Unix socket, another protocol or an offset from the client's port.
+  if (/^(?!ipv[46]@)[\w+]+@|^\/|:[+-]\d+$/.test(host))
+    throw new NotModelledError(`the address ${address} of a server of haproxy (${file}:${line.number})`);
   const addresses = (yield* addressesOf(host, context.process)).slice(0, count);
   if (addresses.length === 0 && !isTemplate && !given.has("init-addr"))
     throw new UsageError(

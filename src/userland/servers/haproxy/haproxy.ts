@@ -1,6 +1,8 @@
 /** HAProxy 2.6: load-balances connections and requests according to its configuration. */
 
 import { passFd } from "../../../host/fd-table.ts";
+import { doubtUnknownMounts } from "../../../host/fs/unknown-mounts.ts";
+import { pathsMatching } from "../../../host/fs/wildcards.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { SIGNALS } from "../../../host/signals.ts";
 import { NotModelledError, PathError, strerror, UsageError } from "../../../util/errors.ts";
@@ -24,8 +26,14 @@ interface HaproxyArgs {
   readonly oldPids: readonly number[];
 }
 
-function readSections(names: readonly string[], { files, env = new Map() }: ToolContext): Section[] {
-  return names.flatMap((file) => {
+function readSections(names: readonly string[], { files, process, env = new Map() }: ToolContext): Section[] {
+  const filesAt = (name: string): string[] => {
+    const pattern = `${name.replace(/\/$/, "")}/*.cfg`;
+    doubtUnknownMounts("HAProxy", process, files, pattern);
+    const inside = files.has(name) ? [] : pathsMatching(files, pattern).sort();
+    return inside.length > 0 ? inside : [name];
+  };
+  return names.flatMap(filesAt).flatMap((file) => {
     const text = files.get(file);
     if (text === undefined)
       throw new UsageError(

@@ -16,7 +16,7 @@ import type { Site } from "./site.ts";
 import { checkCertificate, checkKeys } from "./ssl.ts";
 import { type ConfigFiles, type Directive, emerg, readConfig } from "./syntax.ts";
 import { Upstreams } from "./upstreams.ts";
-import { definedVariables, tablesOf, unknownVariables } from "./variables.ts";
+import { definedVariables, isRefused, tablesOf, unknownVariables } from "./variables.ts";
 
 export interface NginxConfig {
   readonly directives: readonly Directive[];
@@ -100,6 +100,7 @@ export function* loadConfig(
   process: Process,
 ): Coroutine<NginxConfig> {
   const given = { ...files, read: (name: string) => (name === "command line" ? globals : files.read(name)) };
+  files.onInclude?.(file);
   const written = [...readConfig("command line", given), ...readConfig(file, files)];
   const { hasIpv6 } = process.ns.kernel;
   const hasModules = checkDirectives(written).some(
@@ -112,7 +113,8 @@ export function* loadConfig(
   const stream = within(directives, "stream");
   const named = new Set(definedVariables(directives));
   const unknown = unknownVariables(http?.directives ?? [], named);
-  if (unknown.length > 0 && !hasModules) throw emerg(`unknown "${unknown[0].variable}" variable`, "");
+  const refused = hasModules ? undefined : unknown.find(isRefused);
+  if (refused !== undefined) throw emerg(`unknown "${refused.variable.toLowerCase()}" variable`, "");
   const hasSeveralWorkers = directives.some(
     ({ name, args }) => name === "worker_processes" && args[0] !== "1",
   );

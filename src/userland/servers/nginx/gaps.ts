@@ -11,7 +11,7 @@ import type { Exchange } from "./exchange.ts";
 import { nearest, own, type Scope } from "./scope.ts";
 import { isBlocking, keysOf, NGINX_SUPPORT, warnsOf } from "./support.ts";
 import type { Directive } from "./syntax.ts";
-import type { UnknownVariable } from "./variables.ts";
+import { isOwnVariable, type UnknownVariable } from "./variables.ts";
 
 /** A request in a block. A connection of a stream server has none of these facts. */
 interface Visit {
@@ -97,17 +97,20 @@ export class Gaps {
     );
     const words = [
       ...this.directives.flatMap((directive) =>
-        isDirective(directive.name) ? [] : { word: directive.name, directive },
+        isDirective(directive.name) ? [] : { word: directive.name, directive, instead: UNKNOWN.instead },
       ),
-      ...this.unknownVariables.map(({ variable, directive }) => ({ word: `$${variable}`, directive })),
+      ...this.unknownVariables.map(({ variable, directive }) => ({
+        word: `$${variable}`,
+        directive,
+        instead: isOwnVariable(variable) ? "it is empty" : UNKNOWN.instead,
+      })),
     ];
-    for (const { word, directive } of words) {
+    for (const { word, directive, instead } of words) {
       const [setting, remedy] = [`\`${word}\` of nginx`, realRemedy("nginx")];
       const effect = directive.name === "log_format" ? "none" : UNKNOWN.effect;
-      const gaps = noteGap<Visit>(ns, setting, { ...UNKNOWN, effect }, undefined, remedy);
+      const gaps = noteGap<Visit>(ns, setting, { instead, effect }, undefined, remedy);
       // A module's block, such as `rtmp`, can open ports of its own.
-      if (this.main.includes(directive))
-        ns.kernel.noteIfMet(setting, UNKNOWN.instead, effect, remedy).meetIn(ns);
+      if (this.main.includes(directive)) ns.kernel.noteIfMet(setting, instead, effect, remedy).meetIn(ns);
       else if (unscoped.has(directive)) this.everywhere.push(...gaps);
       else this.attach(directive, gaps);
     }

@@ -3,6 +3,7 @@
  */
 
 import { fromByteString } from "../../../host/ascii.ts";
+import { doubtUnknownMounts } from "../../../host/fs/unknown-mounts.ts";
 import { type Coroutine, yieldCpu } from "../../../host/process.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
@@ -90,9 +91,11 @@ function* run(given: NginxArgs, context: ToolContext): Coroutine<ToolOutput> {
   const args = given.signal === "reload" ? present!.args : given;
   renderTemplates(context);
   const configured = configFiles(files, args.config);
+  const onInclude = (pattern: string): void => doubtUnknownMounts("nginx", process, files, pattern);
+  onInclude("/etc/nginx/templates/*.template");
   let config: NginxConfig;
   try {
-    config = yield* loadConfig(args.config, args.globals, configured, process);
+    config = yield* loadConfig(args.config, args.globals, { ...configured, onInclude }, process);
     checkLogFiles(config.directives, context);
   } catch (error) {
     if (!args.isTest || !(error instanceof UsageError)) throw error;

@@ -81,6 +81,8 @@ export interface ConfigFiles {
   isDirectory(name: string): boolean;
   /** Returns the modification time in ns. */
   mtimeNs(name: string): number;
+  /** Called with each name or pattern under which the reader looks for configuration. */
+  onInclude?(pattern: string): void;
   /** Base directory of relative includes, with a trailing slash. */
   readonly baseDir: string;
 }
@@ -135,6 +137,7 @@ class Reader {
 
   private included([pattern = ""]: readonly string[], at: string): Directive[] {
     const name = pattern.startsWith("/") ? pattern : this.files.baseDir + pattern;
+    this.files.onInclude?.(name);
     const names = /[*?[]/.test(name) ? this.files.glob(name) : [name];
     return names.flatMap((file) => readConfig(file, this.files, at));
   }

@@ -65,7 +65,8 @@ function parametersOf({ args, at }: Directive): typeof PEER_DEFAULTS {
     else if (name === "max_conns") spec.maxConnections = Number(value);
     else if (text === "down") spec.isDown = true;
     else if (text === "backup") spec.isBackup = true;
-    else if (text === "resolve") throw new NotModelledError(`server … resolve of nginx (${at})`);
+    else if (/^(?:resolve|drain|route|service|slow_start)$/.test(name))
+      throw new NotModelledError(`server … ${name} of nginx (${at})`);
     else throw emerg(`invalid parameter "${text}"`, at);
   }
   return spec;

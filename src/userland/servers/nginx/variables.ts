@@ -6,11 +6,13 @@ import { logTime } from "../../../host/container/access-log.ts";
 import { formatSocketIp, inNetwork } from "../../../host/host-text.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
 import { CIPHER_SUITE, schemeOf, tlsOf } from "../../../host/tls/session.ts";
+import { compilePattern } from "../pattern.ts";
 import type { Exchange, Tables } from "./exchange.ts";
 import { settingOf } from "./scope.ts";
 import { type Directive, emerg } from "./syntax.ts";
 
-const VARIABLE = /\$(?:\{(\w+)\}|(\w+))/g;
+/** A capture has one digit, so `$1_a` is `$1` and text. */
+const VARIABLE = /\$(?:\{(\w+)\}|([1-9]|\w+))/g;
 const SEC = 1e9;
 
 const seconds = (ns: number): string => (ns / SEC).toFixed(3);
@@ -121,6 +123,8 @@ const FAMILIES: readonly (readonly [RegExp, (exchange: Exchange, name: string) =
 function variableOf(exchange: Exchange, name: string): string {
   const set = exchange.variables.get(name) ?? exchange.info.tables.get(name)?.(exchange);
   if (set !== undefined) return set;
+  // nginx ignores the case of a name.
+  if (name !== name.toLowerCase()) return variableOf(exchange, name.toLowerCase());
   const known = Object.hasOwn(VALUES, name) ? VALUES[name] : undefined;
   if (known !== undefined) return known(exchange);
   const family = FAMILIES.find(([pattern]) => pattern.test(name));
@@ -144,7 +148,24 @@ export interface UnknownVariable {
   readonly directive: Directive;
 }
 
-/** Returns the uses of variables that nginx's own modules lack. `named` are those that the configuration defines. */
+const isModelled = (name: string): boolean =>
+  Object.hasOwn(VALUES, name) || FAMILIES.some(([pattern]) => pattern.test(name));
+
+/** All further variables of the HTTP modules of nginx 1.22 to 1.31. */
+const UNMODELLED =
+  /^(?:(?:ancient|modern)_browser|msie|connections_(?:active|reading|waiting|writing)|date_(?:gmt|local)|invalid_referer|(?:is_)?request_port|proxy_add_via|request_body_file|secure_link(?:_expires)?|slice_range|tcpinfo_(?:rcv_space|rtt|rttvar|snd_cwnd)|uid_(?:got|reset|set)|upstream_cache_(?:etag|last_modified)|(?:geoip|(?:grpc|proxy)_internal|proxy_protocol_tlv|(?:sent|upstream)_trailer)_\w+)$/i;
+
+/** Directives that are known to expand variables. In others, such as `server_name`, a `$` can be plain text. */
+const EXPANDS =
+  /^(?:return|rewrite|set|if|map|try_files|root|alias|error_page|add_header|log_format|access_log|(?:proxy|fastcgi|uwsgi|grpc)_(?:pass|set_header|param))$/;
+
+export const isOwnVariable = (name: string): boolean => UNMODELLED.test(name);
+
+/** Reports whether nginx without further modules is certain not to start with a use. */
+export const isRefused = ({ variable, directive }: UnknownVariable): boolean =>
+  !isOwnVariable(variable) && EXPANDS.test(directive.name);
+
+/** Returns the uses of variables that are not modelled. `named` are those that the configuration defines. */
 export const unknownVariables = (
   directives: readonly Directive[],
   named: ReadonlySet<string>,
@@ -154,10 +175,7 @@ export const unknownVariables = (
     const own = (name === "location" || name === "rewrite" ? args.slice(1) : args)
       .flatMap((text) => (/^~|\$$/.test(text) ? [] : [...text.matchAll(VARIABLE)]))
       .map(([, braced, bare]) => braced ?? bare)
-      .filter(
-        (one) =>
-          !named.has(one) && !Object.hasOwn(VALUES, one) && !FAMILIES.some(([pattern]) => pattern.test(one)),
-      )
+      .filter((one) => !named.has(one) && !named.has(one.toLowerCase()) && !isModelled(one.toLowerCase()))
       .map((variable) => ({ variable, directive }));
     const inner = block === null || name === "types" ? [] : unknownVariables(block, named);
     // The rows of a table are no directives.
@@ -173,14 +191,20 @@ export function patternOf(text: string): RegExp | null {
   return found === null ? null : regex(found[2], found[1] === "*", "");
 }
 
-/** Compiles a PCRE pattern. Throws nginx's error if it is invalid. */
+/** Reports whether PCRE is certain to reject a pattern: it starts with a repetition, or its brackets do not match. */
+function isMalformed(text: string): boolean {
+  if (/\\Q|\(\?(?:#|\w*x)/.test(text)) return false;
+  const rest = text.replace(/\\.|\[\^?\]?(?:\\.|\[:\w+:\]|[^\]\\])*\]/gs, "x");
+  return /^[*+?]|\[/.test(rest) || rest.split("(").length !== rest.split(")").length;
+}
+
+/** Compiles a PCRE pattern. Throws nginx's error if it is invalid, or NotModelledError if only JavaScript rejects it. */
 export function regex(text: string, ignoreCase: boolean, at: string): RegExp {
+  const source = text.replace(/^\(\?i\)/, "").replaceAll("(?P<", "(?<");
   try {
-    const hasInlineFlag = text.startsWith("(?i)");
-    const source = text.replace(/^\(\?i\)/, "").replaceAll("(?P<", "(?<");
-    return new RegExp(source, ignoreCase || hasInlineFlag ? "i" : "");
-  } catch {
-    throw emerg(`pcre2_compile() failed: syntax error in "${text}"`, at);
+    return compilePattern("nginx", source, ignoreCase || text.startsWith("(?i)") ? "i" : "");
+  } catch (error) {
+    throw isMalformed(text) ? emerg(`pcre2_compile() failed: syntax error in "${text}"`, at) : error;
   }
 }
 
@@ -269,7 +293,9 @@ export function definedVariables(directives: readonly Directive[]): string[] {
   return directives.flatMap(({ name, args, block }) => [
     ...(name === "set" || name === "auth_request_set" ? [plainName(args[0])] : []),
     ...(["map", "geo", "split_clients"].includes(name) ? [plainName(args.at(-1) ?? "")] : []),
-    ...[name, ...args].flatMap((text) => [...text.matchAll(/\(\?P?<(\w+)>/g)].map(([, group]) => group)),
+    ...[name, ...args].flatMap((text) =>
+      [...text.matchAll(/\(\?P?[<'](\w+)[>']/g)].map(([, group]) => group),
+    ),
     ...definedVariables(block ?? []),
   ]);
 }

@@ -2,8 +2,10 @@
  * Traefik's static configuration, from a file, or else command-line flags, or else environment variables
  * (pkg/cli, cmd/traefik).
  */
+
 import { parse as parseToml, TomlError } from "smol-toml";
 import { parseDocument } from "yaml";
+import { TRAEFIK_FILES } from "../../../host/container/main-program.ts";
 import type { Files } from "../../../host/fs/file-system.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { aliasProblem, yamlLengthProblem } from "../../../util/yaml-limits.ts";
@@ -74,8 +76,6 @@ function parseYaml(text: string): unknown {
   }
 }
 
-const DEFAULT_FILES = ["toml", "yaml", "yml"].map((end) => `/etc/traefik/traefik.${end}`);
-
 export function staticOptions(
   argv: readonly string[],
   env: ReadonlyMap<string, string>,
@@ -83,7 +83,7 @@ export function staticOptions(
 ): Tree {
   const fields = parseFlags(argv);
   const named = String(fields.configfile ?? "");
-  for (const name of named === "" ? DEFAULT_FILES : [named]) {
+  for (const name of named === "" ? TRAEFIK_FILES : [named]) {
     const text = files.get(name);
     if (text !== undefined && text.trim() !== "") return readTree(name, text);
   }

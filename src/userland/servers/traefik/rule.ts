@@ -3,11 +3,14 @@
  * (pkg/muxer/http, pkg/rules).
  */
 
+import { RE2JS, RE2JSSyntaxException } from "re2js";
 import { formatIp, parseIpPrefix } from "../../../engine/wire/ip-address.ts";
 import { inNetwork } from "../../../host/host-text.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
+import { unlessThrown } from "../../../util/unless-thrown.ts";
 import { keyValue } from "../../command/key-value.ts";
+import { compilePattern } from "../pattern.ts";
 
 export type Test<T = HttpRequest> = (request: T) => boolean;
 
@@ -17,8 +20,7 @@ export type RuleSyntax = "v2" | "v3";
 export class RuleError extends Error {}
 
 /** Reports whether an error comes from an invalid rule or regular expression. */
-export const isInvalid = (error: unknown): error is Error =>
-  error instanceof RuleError || error instanceof SyntaxError;
+export const isInvalid = (error: unknown): error is Error => error instanceof RuleError;
 
 export const hostOf = ({ headers }: HttpRequest): string =>
   (headerOf(headers, "host") ?? "").replace(/:\d+$/, "").replace(/\.$/, "").toLowerCase();
@@ -26,13 +28,19 @@ export const pathOf = ({ startLine }: HttpRequest): string => decodeURI(startLin
 
 const queryOf = ({ startLine }: HttpRequest) => (startLine[1].split("?")[1] ?? "").split("&").map(keyValue);
 
-/** Compiles a Go regular expression. Throws RuleError for what RE2 lacks, and SyntaxError. */
+/** Compiles a Go regular expression. Throws RuleError if it is invalid, or NotModelledError if only JavaScript rejects it. */
 export function goRegExp(text: string): RegExp {
   const unsupported = /(?<!\\)\(\?<?[=!]/.exec(text)?.[0];
   if (unsupported !== undefined)
     throw new RuleError(`error parsing regexp: invalid or unsupported Perl syntax: \`${unsupported}\``);
   const [, flags = "", source] = /^(?:\(\?([ims]+)\))?(.*)$/s.exec(text)!;
-  return new RegExp(source.replaceAll("(?P<", "(?<"), flags);
+  try {
+    return compilePattern("Traefik", source.replaceAll("(?P<", "(?<"), flags);
+  } catch (error) {
+    // Only Go's own dialect can decide that Traefik rejects it.
+    if (unlessThrown(RE2JSSyntaxException, () => RE2JS.compile(text))) throw error;
+    throw new RuleError(`error parsing regexp: \`${text}\``);
+  }
 }
 
 /** Returns the pattern of a version 2 template. `{name:pattern}` has its own, and `{name}` matches `segment`. */

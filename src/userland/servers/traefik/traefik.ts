@@ -3,6 +3,7 @@
 import { formatRfc3339, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import { addressesIfAny } from "../../../host/dns/resolver.ts";
+import { doubtUnknownMounts } from "../../../host/fs/unknown-mounts.ts";
 import { bareHost } from "../../../host/host-text.ts";
 import { Workers } from "../../../host/http/workers.ts";
 import { TRAEFIK_VERSION_FILE } from "../../../host/images/image-files.ts";
@@ -255,6 +256,8 @@ class Traefik {
       dir === ""
         ? [textAt(file, "filename")]
         : [...files.keys()].filter((name) => name.startsWith(`${dir}/`));
+    for (const pattern of dir === "" ? names : [`${dir}/*.toml`, `${dir}/*.y*ml`])
+      doubtUnknownMounts("Traefik", this.context.process, files, pattern);
     for (const name of names) {
       const text = files.get(name);
       if (text === undefined || !/\.(?:toml|ya?ml)$/.test(name)) continue;
@@ -330,7 +333,11 @@ export const traefik = replaceable<readonly string[]>({
         status: 0,
       };
     if (argv[0] === "healthcheck") return { stdout: "OK: http://:8080/ping\n", stderr: "", status: 0 };
-    const options = staticOptions(argv, context.env ?? new Map(), context.files);
+    const get = (name: string): string | undefined => {
+      doubtUnknownMounts("Traefik", context.process, context.files, name);
+      return context.files.get(name);
+    };
+    const options = staticOptions(argv, context.env ?? new Map(), { get });
     return { stdout: "", stderr: "", status: yield* new Traefik(options, context).run(context.process) };
   },
 });
