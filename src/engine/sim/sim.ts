@@ -229,7 +229,7 @@ export class Sim {
   }
 
   /**
-   * Calls `sink.onEvent(arg)` at `atNs`, or now if that is past. Events with equal times run in scheduling
+   * Calls `sink.onEvent(arg)` at `atNs`, which must not be past. Events with equal times run in scheduling
    * order.
    */
   schedule(atNs: number, sink: EventSink, arg: unknown = null): void {
