@@ -61,10 +61,11 @@ test("the set follows the state, and the table ends with the daemon", () => {
 });
 
 test("explain names the rule and the keyword, and does not edit keepalived's table", () => {
-  const { verdict, causes, fix, notes } = start("vrrp_strict", "").explain({
+  const lab = start("vrrp_strict", "");
+  const { verdict, causes, fix } = lab.explain({
     from: "client",
     to: "10.1.0.100:80",
   });
   expect([verdict, causes[0].code, causes[0].machine, fix]).toEqual(["false", "firewall", "lb", null]);
-  expect(notes.join()).toContain("`vrrp_strict`");
+  expect(lab.notes.join()).toContain("`vrrp_strict`");
 });
