@@ -6,7 +6,7 @@ import { groupBy } from "../util/group-by.ts";
 import { userWord } from "../util/user-shell.ts";
 import { COLUMNS, wrap } from "../util/wrap.ts";
 
-interface Parameterized {
+export interface Parameterized {
   readonly parameters: ParameterValues;
 }
 

@@ -6,6 +6,7 @@ import { createLab } from "../../src/index.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import { conclusionsOf } from "../../src/questions/load/comparison.ts";
+import { runOf } from "../questions/load/runs.ts";
 import { runsAll } from "../support/sample.ts";
 
 const PAGE = readFileSync(new URL("../../captures/plan-k3s.md", import.meta.url), "utf8");
@@ -79,7 +80,7 @@ if (runsAll())
 function loadWith(failure: string) {
   const at = [`10s lab$ ${failure}`];
   const plan = { url: "http://203.0.113.10/", from: "client", rate: 1, duration: "90s", at };
-  return { ...createLab({ source: PAGE }).load(plan), parameters: {}, setUp: "", failure };
+  return runOf([], { ...createLab({ source: PAGE }).load(plan), failure });
 }
 
 test("an outage that an eviction may end is not called a single point of failure", () => {

@@ -1,12 +1,10 @@
-/** The notes on a benchmark's figures, and the text that compares them with a baseline. */
+/** The notes on a benchmark's figures. */
 
-import type { Change } from "../../questions/bench/baseline.ts";
 import { faultOf } from "../../questions/bench/figures.ts";
 import { P99_REQUESTS } from "../../questions/bench/request.ts";
 import { bySetUp } from "../../questions/bench/summary.ts";
-import { scopedTexts, setUpText, variedNames, withScope } from "../../questions/set-ups.ts";
+import { scopedTexts, withScope } from "../../questions/set-ups.ts";
 import { plural } from "../../util/plural.ts";
-import { wrap } from "../../util/wrap.ts";
 import type { BenchRun } from "./run.ts";
 
 export const NOISY_NOTE =
@@ -61,34 +59,3 @@ export const notesOf = (runs: readonly BenchRun[], hasAllFigures = true): string
   scopedTexts(runs, (run) => [...runNotes(run, hasAllFigures), ...unusedBackendNotes(run, runs)]).map(
     withScope,
   );
-
-const verdictOf = ({ isWorse, isCorrected, isChance }: Change): string =>
-  isWorse ? "worse" : isCorrected ? "worse?" : isChance ? "chance" : "better";
-
-/** Returns the list of the changes of each set-up, and their outcome as a clause. */
-export function baselineText(
-  runs: readonly BenchRun[],
-  changes: readonly (readonly Change[])[],
-  file: string,
-  percent: number,
-): { text: string; outcome: string } {
-  const names = variedNames(runs);
-  const lines = runs.flatMap(({ parameters }, i) => [
-    ...(names.length > 0 && changes[i].length > 0 ? [setUpText(parameters, names)] : []),
-    ...changes[i].map((change) => wrap(`  ${verdictOf(change).padEnd(6)}  ${change.text}`, " ".repeat(10))),
-  ]);
-  const worse = changes.flat().filter(({ isWorse }) => isWorse).length;
-  const count =
-    worse === 0
-      ? "no figure of the path or the network is"
-      : `${plural(worse, "figure")} ${worse === 1 ? "is" : "are"}`;
-  const reasons = [
-    ...(changes.flat().some(({ isChance }) => isChance) ? ["chance"] : []),
-    ...(changes.flat().some(({ isCorrected }) => isCorrected) ? ["a correction of meshwire"] : []),
-  ];
-  const apart = reasons.length > 0 ? `, apart from what ${reasons.join(" or ")} can explain` : "";
-  return {
-    text: lines.length === 0 ? "" : `\n${wrap(`Changes since ${file}:`)}\n${lines.join("\n")}\n`,
-    outcome: `${count} more than ${percent}% worse than in ${file}${apart}`,
-  };
-}

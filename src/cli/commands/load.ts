@@ -7,17 +7,19 @@ import { type CommandContext, jobsOption, realOption, setUpOptions, watchOption 
 import { groupOptions } from "./option-groups.ts";
 import { addFiles, describeQuestion } from "./question.ts";
 import { listOption } from "./repeats.ts";
+import { resultOptions } from "./result-options.ts";
 
 const OPTION_GROUPS = {
-  "Main options:": ["--from", "--to", "--set", "--report", "--json", "--verbose"],
+  "Main options:": ["--from", "--to", "--set", "--report", "--verbose"],
   "The requests:": ["--rate", "--duration", "--timeout", "--keep-alive", "--host", "--insecure"],
   "Failures:": ["--at", "--each-failure", "--for", "--together", "--sites", "--site"],
   "Assertions:": ["--max-outage", "--max-failed", "--max-p95", "--max-p99", "--allow-service"],
+  "Stored results:": ["--json", "--csv", "--baseline", "--tolerance"],
   "Captures:": ["--captures", "--capture-format", "--capture-filter", "--snaplen"],
 };
 
 export function addLoad(program: Command, context: CommandContext): void {
-  const command = setUpOptions(addFiles(describeQuestion(program, LOAD), LOAD))
+  const command = resultOptions(setUpOptions(addFiles(describeQuestion(program, LOAD), LOAD)), "a run")
     .addOption(
       new Option("--together", "like --each-failure, but fail the workers that are off the path in one run")
         .implies({ eachFailure: true })
@@ -38,11 +40,15 @@ export function addLoad(program: Command, context: CommandContext): void {
     .addOption(jobsOption())
     .addOption(watchOption())
     .option("-v, --verbose", "also print the links, the tasks and the definitions of the figures")
-    .option("--report <file>", "write an HTML page with plots; NAME.svg gives one image")
     .option("--captures <dir>", "write capture files, in one subdirectory per run");
   addCaptureOptions(command).action(async (words: string[], flags: LoadFlags) => {
     const all = flags.for === undefined ? flags : { ...flags, eachFailure: true };
-    context.status = await (await import("../load/load.ts")).loadFiles(words, all, context.terminal);
+    context.status = await (await import("../load/load.ts")).loadFiles(
+      words,
+      all,
+      context.terminal,
+      context.line,
+    );
   });
   groupOptions(command, OPTION_GROUPS);
 }

@@ -14,10 +14,12 @@ interface Images {
   mapImage(report: ReportPage, styleSheet: string): string;
 }
 
+export const isMarkdown = (path: string): boolean => /\.md$/i.test(path);
+
 export const isImage = (path: string): boolean => /\.svg$/i.test(path);
 
 export const reportLine = (path: string): string =>
-  `Report: ${path}${isImage(path) ? "" : " (open it in a browser)"}\n`;
+  `Report: ${path}${isImage(path) || isMarkdown(path) ? "" : " (open it in a browser)"}\n`;
 
 const FORMATS = { svg: "an image", html: "a page", md: "Markdown" } as const;
 

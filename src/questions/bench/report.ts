@@ -1,5 +1,6 @@
 /** The content of `meshwire bench --report`, and its Markdown. */
 
+import { escaped, list, markdownReport, tableLine } from "../../util/markdown.ts";
 import { setUpText, variedNames } from "../set-ups.ts";
 import { rowTexts } from "./layout.ts";
 import type { BenchPageData, Overview } from "./page/data.ts";
@@ -43,16 +44,6 @@ export function reportOf(
   };
 }
 
-/** Keeps text from becoming markup. The `code` of messages stays, unless it could end a cell or start a tag. */
-const escaped = (text: string): string =>
-  text
-    .replace(/\s*\n\s*/g, " ")
-    .replace(/(?<![`\\])`[^`|<]+`(?!`)|[\\`*_[\]<|&~]|^[-+#>]/g, (part) =>
-      part.length > 1 ? part : `\\${part}`,
-    );
-
-const tableLine = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-
 const overviewLines = ({ columns }: Overview): string[] =>
   [
     columns.map(({ heading }) => escaped(heading.join(" ").trim())),
@@ -72,11 +63,7 @@ export function markdownOf({
   sections,
   notes,
 }: BenchPageData): string {
-  const list = (lines: readonly string[]): string[] => lines.map((line) => `- ${escaped(line)}`);
-  const blocks = [
-    [`# Benchmark of ${escaped(file)}`],
-    [`**${escaped(verdict.headline)}**`],
-    list(verdict.reasons),
+  return markdownReport({ title: `Benchmark of ${file}`, verdict, command }, [
     overviewLines(overview),
     list(overview.remarks),
     ...(overview.limits.length === 0 ? [] : [["Limits:"], list(overview.limits)]),
@@ -95,11 +82,5 @@ export function markdownOf({
           ]),
         ],
     list([...sections.flatMap(({ remarks }) => remarks), ...notes]),
-    ["Measured with:"],
-    command.split("\n").map((line) => `    ${line}`),
-  ];
-  return blocks
-    .filter((lines) => lines.length > 0)
-    .map((lines) => `${lines.join("\n")}\n`)
-    .join("\n");
+  ]);
 }

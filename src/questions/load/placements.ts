@@ -1,4 +1,4 @@
-/** Tells whether the placement of tasks has depended on which nodes have failed. */
+/** Tells how the placement of tasks relates to the nodes that fail. */
 
 import type { Lab } from "../../lab/lab.ts";
 
@@ -12,3 +12,12 @@ export function watchPlacements({ orchestrators }: Lab, services: readonly strin
   return () =>
     taskIds().some((id) => !before.has(id)) || orchestrators.all.some((one) => one.delaysReplacements?.());
 }
+
+/** Returns the services whose running tasks are all on these machines. */
+export const confinedServices = ({ orchestrators }: Lab, machines: readonly string[]): string[] =>
+  orchestrators
+    .collect((one) => one.services())
+    .flatMap(({ name, tasks }) => {
+      const running = tasks.filter(({ state }) => state === "running");
+      return running.length > 0 && running.every(({ node }) => machines.includes(node)) ? name : [];
+    });

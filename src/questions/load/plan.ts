@@ -30,6 +30,7 @@ import { datagramCommand, PUBLIC_DOMAIN } from "./datagram.ts";
 import { linkFaultCommands, NO_FAULTS, type StandingFaults } from "./standing-faults.ts";
 import type { LoadOptions } from "./types.ts";
 
+export const DEFAULT_RATE = 10;
 const MIN_RATE = 0.001;
 export const MAX_RATE = 10_000;
 export const MAX_LOAD_HOURS = 24;
@@ -86,6 +87,9 @@ export const hasAssertion = ({ maxOutageNs, maxFailed, maxP95Ns, maxP99Ns }: Loa
 
 /** Returns the time at which a request starts. */
 export const startNsOf = (request: number, rate: number): number => Math.round((request * SEC) / rate);
+
+/** Half a nanosecond absorbs the rounding error of a rate such as 0.1. */
+export const requestsIn = (ns: number, rate: number): number => Math.ceil(((ns - 0.5) * rate) / SEC);
 
 const parseTime = (text: string): number | null => (text === "0" ? 0 : parseDuration(text));
 const aTime = parsed("a duration such as 10s", parseTime);
@@ -156,7 +160,7 @@ export const LOAD_OPTIONS = {
   ...SURROUNDINGS,
   rate: {
     value: "n",
-    help: "requests per second (default: 10)",
+    help: "requests per second; a list such as 20,40,80 gives a run for each (default: 10)",
     check: aNumber(MIN_RATE, MAX_RATE),
     isNumber: true,
   },
@@ -198,7 +202,7 @@ export const LOAD_OPTIONS = {
   },
   for: {
     value: "time",
-    help: "like --each-failure, but end each failure after this time, also restart each service, and fail unless everything returns",
+    help: "like --each-failure, but end each failure after this time, also restart each service and give each home router a new address, and fail unless everything returns",
     check: aSpan,
     only: "program",
   },
@@ -287,17 +291,15 @@ export function planLoad(
   nameOf: (key: string) => string = flagOf,
 ): LoadPlan {
   const { machine, netns } = parseSender(spec, clientOf(spec, options.from));
-  const { rate = 10, timeout: timeoutNs = 2 * SEC } = options;
+  const { rate = DEFAULT_RATE, timeout: timeoutNs = 2 * SEC } = options;
   const durationNs = durationOf(spec, options, nameOf("duration"));
-  // Half a nanosecond absorbs the rounding error of a rate such as 0.1.
-  const requestsIn = (ns: number): number => Math.ceil(((ns - 0.5) * rate) / SEC);
-  const requests = requestsIn(durationNs);
+  const requests = requestsIn(durationNs, rate);
   if (requests > MAX_REQUESTS)
     throw badArgument(
       nameOf("rate"),
       `${requests} requests exceed the limit of ${MAX_REQUESTS}; lower the rate or the duration`,
     );
-  if (Math.min(requests, requestsIn(timeoutNs)) > MAX_OPEN_REQUESTS)
+  if (Math.min(requests, requestsIn(timeoutNs, rate)) > MAX_OPEN_REQUESTS)
     throw badArgument(
       nameOf("rate"),
       `open requests could exceed the limit of ${MAX_OPEN_REQUESTS}; lower the rate or the timeout`,
@@ -353,6 +355,8 @@ export interface Failure {
   readonly prompt?: string;
   /** Absent for a site. */
   readonly machine?: string;
+  /** Present for the loss of a site: the machines that crash. */
+  readonly lost?: readonly string[];
 }
 
 /** Returns every single failure, except those that only take the client away, and those that the lab already has. */

@@ -1,8 +1,15 @@
 /** Says which seeds the runs of a load cover, and how far their outages differ. */
 
-import { type LoadRun, longestMs, runName, staysDown } from "../../questions/load/comparison.ts";
+import {
+  type LoadRun,
+  longestMs,
+  ratesOf,
+  runName,
+  setUpName,
+  staysDown,
+} from "../../questions/load/comparison.ts";
 import { secondsText } from "../../questions/load/wording.ts";
-import { seedListText, setUpText, variedNames } from "../set-ups.ts";
+import { seedListText, variedNames } from "../set-ups.ts";
 
 export const seedsOf = (runs: readonly LoadRun[]): number[] =>
   [...new Set(runs.map(({ seed }) => seed))].sort((a, b) => a - b);
@@ -27,8 +34,9 @@ function spreadText(runs: readonly LoadRun[]): string {
 /** Returns a line for each set-up and failure that ran with several seeds and lost requests. */
 export function seedRanges(runs: readonly LoadRun[]): string[] {
   const names = variedNames(runs).filter((name) => name !== "seed");
-  const groups = Map.groupBy(runs, ({ parameters, failure }) =>
-    runName({ setUp: setUpText(parameters, names), failure }),
+  const rates = ratesOf(runs);
+  const groups = Map.groupBy(runs, ({ failure, ...run }) =>
+    runName({ setUp: setUpName(run, names, rates), failure }),
   );
   return [...groups]
     .filter(([, group]) => seedsOf(group).length > 1 && group.some(({ failed }) => failed > 0))

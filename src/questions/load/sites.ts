@@ -75,6 +75,7 @@ export function siteFailures(
       name: `lose ${name}`,
       commands: lost.map((one) => `crash ${one.name}`),
       undo: lost.map((one) => `boot ${one.name}`),
+      lost: lost.map((one) => one.name),
     },
     {
       name: `isolate ${name}`,

@@ -6,6 +6,8 @@ import { endsTooSoon } from "../../questions/load/chance.ts";
 import {
   FULL_TABLES,
   hasTable,
+  inTableOrder,
+  isCurve,
   type LoadReport,
   type LoadRun,
   longestOutageText,
@@ -30,10 +32,12 @@ import { aligned } from "../../util/aligned.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { plural } from "../../util/plural.ts";
+import { exceedsTolerance } from "../../util/tolerance.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import type { Output } from "../output.ts";
 import { callLines } from "./call-text.ts";
-import { outlookParagraphs } from "./outlook-text.ts";
+import { outlookParagraphs, runsText } from "./outlook-text.ts";
+import { siteObstacle } from "./site-text.ts";
 import { mainCounts } from "./tally.ts";
 import type { LoadEvent } from "./types.ts";
 
@@ -46,6 +50,7 @@ const INDENT = " ".repeat(11);
 export function headingOf(
   url: string,
   { rate, durationNs, timeoutNs, machine, netns, keepAlive, connections, host, protocol }: LoadPlan,
+  rates: readonly number[] = [rate],
 ): string {
   const target = host === undefined ? url : `${url} (${host})`;
   const from = placeText({ machine, netns });
@@ -53,7 +58,7 @@ export function headingOf(
     protocol === "udp"
       ? ["Datagrams to", keepAlive ? ", old flows" : ", old and new flows"]
       : ["GET", connections ? `, ${plural(connections, "connection")}` : keepAlive ? ", keep-alive" : ""];
-  return `${start} ${target} from ${from}, ${rate}/s for ${goDuration(durationNs)}, timeout ${goDuration(timeoutNs)}${flows}`;
+  return `${start} ${target} from ${from}, ${rates.join("/s, ")}/s for ${goDuration(durationNs)}, timeout ${goDuration(timeoutNs)}${flows}`;
 }
 
 const plain = (text: string): string => text.replace(/\p{Cc}+/gu, " ");
@@ -145,13 +150,13 @@ function runParagraphs(
 }
 
 /** If something remains after a failure, the cause of the outage itself no longer matters. */
-export function causeCell({ outages, recovery }: LoadRun): string {
+export function causeCell({ outages, recovery }: LoadRun, hasPlace = true): string {
   const textOf = ({ code, machine }: Pick<Cause, "code" | "machine">): string => {
     // Each namespace has its own tables, with their own timeouts.
     const table = outages
       .flatMap(({ causes }) => causes)
       .find((one) => FULL_TABLES.includes(code) && one.code === code && one.machine === machine);
-    return `${code} at ${placeText({ machine, netns: table?.netns ?? "host" })}`;
+    return hasPlace ? `${code} at ${placeText({ machine, netns: table?.netns ?? "host" })}` : code;
   };
   if (recovery?.remains.length) return recovery.cause === null ? "see below" : textOf(recovery.cause);
   const [main] = mainCounts(outages);
@@ -165,40 +170,69 @@ function flowsCell({ outages }: LoadRun): string {
   return kinds.length > 1 ? "both" : (kinds[0] ?? "");
 }
 
-function tableLines(runs: readonly LoadRun[], output: Output): string[] {
-  const names = [runs.every(({ failure }) => failure === null) ? "SET-UP" : "FAILURE", ...runs.map(runName)];
+/** Returns the cells of the table of several runs, with its headings. Each group of runs has the figures of its first. */
+export function tableCells(groups: readonly (readonly LoadRun[])[]): string[][] {
+  const runs = groups.flat();
   const hasFlows = runs.some((run) => flowsCell(run) !== "");
   const hasReturns = runs.some(({ recovery }) => recovery);
-  const figures = aligned([
+  const hasP95 = isCurve(runs) || runs.some(({ p95 }) => p95);
+  const ranks = (["p50", "p95", "p99"] as const).filter((key) => hasP95 || key !== "p95");
+  return [
     [
+      runs.every(({ failure }) => failure === null) ? "SET-UP" : "FAILURE",
       "FAILED",
       ...(hasFlows ? ["FLOWS"] : []),
       "OUTAGE",
-      ...(hasReturns ? ["BACK"] : ["P50", "P99"]),
+      ...(hasReturns ? ["BACK"] : ranks.map((key) => key.toUpperCase())),
       "CAUSE",
     ],
-    ...runs.map((run) => [
+    ...groups.map(([run, ...others]) => [
+      runsText([run, ...others]),
       `${run.failed}`,
       ...(hasFlows ? [flowsCell(run)] : []),
       longestOutageText(run),
       ...(hasReturns
         ? [run.recovery ? returnText(run.recovery) : "-"]
-        : [latencyText(run, "p50"), latencyText(run, "p99")]),
-      causeCell(run),
+        : ranks.map((key) => latencyText(run, key))),
+      others.every((one) => causeCell(one) === causeCell(run)) ? causeCell(run) : causeCell(run, false),
     ]),
-  ]);
+  ];
+}
+
+/** Equal rows differ only in the place of their cause, and in a latency by less than a tenth. */
+function equalRows(runs: readonly LoadRun[]): LoadRun[][] {
+  const keyOf = (run: LoadRun): string =>
+    `${[run.setUp, run.failed, flowsCell(run), longestOutageText(run), run.recovery && returnText(run.recovery), causeCell(run, false)]}`;
+  const isEqual = (a: LoadRun, b: LoadRun): boolean =>
+    keyOf(a) === keyOf(b) &&
+    (a.recovery !== undefined ||
+      (["p50", "p99"] as const).every((key) => !exceedsTolerance(a.requestMs[key], b.requestMs[key], 10)));
+  const groups: LoadRun[][] = [];
+  for (const run of runs) groups.find(([first]) => isEqual(first, run))?.push(run) ?? groups.push([run]);
+  return groups;
+}
+
+function tableLines(groups: readonly (readonly LoadRun[])[], output: Output): string[] {
+  const cells = tableCells(groups);
+  const runs = groups.map(([first]) => first);
+  const names = cells.map(([name]) => name);
+  const figures = aligned(cells.map((row) => row.slice(1)));
   const widthOf = (texts: readonly string[]): number => Math.max(...texts.map(({ length }) => length));
   const width = Math.max(0, Math.min(widthOf(names), COLUMNS - 2 - widthOf(figures)));
   return names.map((name, i) => {
-    const line = `${name.length > width ? `${wrap(name)}\n${" ".repeat(width)}` : name.padEnd(width)}  ${figures[i]}`;
+    // The figures follow the last line of a name, if they fit there.
+    const label = wrap(name).replace(/.*$/, (last) =>
+      last.length > width ? `${last}\n${" ".repeat(width)}` : last.padEnd(width),
+    );
+    const line = `${label}  ${figures[i]}`;
     return i > 0 && (staysDown(runs[i - 1]) || runs[i - 1].recovery?.state === "lost")
       ? output.red(line)
       : line;
   });
 }
 
-function outlookLines(runs: readonly LoadRun[]): string[] {
-  const paragraphs = outlookParagraphs(runs);
+function outlookLines(runs: readonly LoadRun[], stated: readonly string[]): string[] {
+  const paragraphs = outlookParagraphs(runs, stated);
   return [...paragraphs.slice(0, MAX_LISTED), ...moreLines(paragraphs.length - MAX_LISTED)];
 }
 
@@ -232,6 +266,8 @@ export function printVerdict({ verdict, headline, reasons }: LoadReport["verdict
 /** Prints what follows the verdict. The findings about several runs precede their table. */
 export function printReport(report: LoadReport, output: Output, isFull = false): void {
   const { verdict, heading, conditions, parameters, runs, conclusions, assumptions } = report;
+  const ordered = inTableOrder(runs);
+  const isBrief = !isFull && runs.some(({ lostServices }) => lostServices);
   const outlook = outlookLines(
     worstFirst(runs).map((run) =>
       run.recovery?.remains.length
@@ -240,6 +276,7 @@ export function printReport(report: LoadReport, output: Output, isFull = false):
           ? { ...run, obstacles: [`${run.obstacles[0]}. ${run.oldFlowCause.message}`] }
           : run,
     ),
+    isBrief ? runs.flatMap((run) => siteObstacle(run) ?? []) : [],
   );
   const findings = [conclusions.map((text) => wrap(text)), outlook];
   const isHistory = !hasTable(runs);
@@ -249,8 +286,8 @@ export function printReport(report: LoadReport, output: Output, isFull = false):
       : [
           ...findings,
           [wrap(heading)],
-          tableLines(worstFirst(runs), output),
-          callLines(worstFirst(runs), isFull),
+          tableLines(isBrief ? equalRows(ordered) : ordered.map((run) => [run]), output),
+          callLines(ordered, isFull),
           ...outputParagraphs(runs, isFull),
         ]),
     [...[...assumptions, parameters].filter(Boolean).map((text) => wrap(text)), conditions],

@@ -1,7 +1,8 @@
 /** The notes on a benchmark's figures, and the comparison with a baseline as text. */
 import { expect, test } from "vitest";
-import { baselineText, notesOf } from "../../../src/cli/bench/comparison.ts";
+import { notesOf } from "../../../src/cli/bench/comparison.ts";
 import type { BenchRun } from "../../../src/cli/bench/run.ts";
+import { baselineText } from "../../../src/questions/bench/baseline-text.ts";
 import { limitedBy, runsOf, type Variation } from "../../questions/bench/runs.ts";
 
 const runOf = (variation: Variation = {}, more: Partial<BenchRun> = {}, mode = "a"): BenchRun => ({
@@ -68,15 +69,15 @@ test.each([
   [[[], [WORSE, BETTER]], "mode=1\n  worse   Goodput\n  better  Goodput\n", "1 figure is"],
   [[[WORSE], [WORSE]], "mode=0\n  worse   Goodput\nmode=1\n  worse   Goodput\n", "2 figures are"],
 ])("the changes %j", (changes, text, count) => {
-  const runs = changes.map((_, i) => runOf({}, {}, `${i}`));
-  expect(baselineText(runs, changes, "old.json", 5)).toEqual({
+  const labels = changes.map((_, i) => (changes.length > 1 ? `mode=${i}` : ""));
+  expect(baselineText(labels, changes, "old.json", 5)).toEqual({
     text: `\nChanges since old.json:\n${text}`,
     outcome: `${count} more than 5% worse than in old.json`,
   });
 });
 
 test("a change within the intervals is listed as chance", () => {
-  expect(baselineText([runOf()], [[{ ...BETTER, isChance: true }]], "old.json", 5)).toEqual({
+  expect(baselineText([""], [[{ ...BETTER, isChance: true }]], "old.json", 5)).toEqual({
     text: expect.stringContaining("chance  Goodput"),
     outcome: expect.stringMatching(/^no figure .* what chance can explain/),
   });

@@ -39,6 +39,22 @@ test("the CSV of bench has every column of format 1", async () => {
   expect(missingFrom(columnsOf(readFileSync(file, "utf8")), columnsOf(stored("bench-1.csv")))).toEqual([]);
 });
 
+test("a result of load of format 1 serves as a baseline", async () => {
+  const load = (endOfDrop: string) =>
+    meshwire(BASELINES, [
+      ..."load oldest.md http://10.1.0.10:8080/ --from client --rate 1 --duration 10s --timeout 500ms".split(
+        " ",
+      ),
+      ...["--at", "1.5s n2$ iptables -I INPUT -p udp --dport 4789 -j DROP"],
+      ...["--at", `${endOfDrop} n2$ iptables -D INPUT 1`, "--baseline", "../results/load-1.json"],
+    ]);
+  expect(await load("3.8s")).toMatchObject({ status: 0 });
+  expect(await load("4.8s")).toMatchObject({
+    status: 2,
+    stdout: expect.stringMatching(/worse\? +Failed requests: 2 -> 3/),
+  });
+});
+
 test("the JSON of load has every key of format 1", async () => {
   const { stdout } = await meshwire(BASELINES, [
     ..."load oldest.md http://10.1.0.10:8080/ --from client --rate 1 --duration 10s".split(" "),

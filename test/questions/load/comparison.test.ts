@@ -138,8 +138,8 @@ test("equal runs are ranked by the printed digits of p99", () => {
 
 test("a run that stopped early is named", () => {
   const dead = runOf([], { failsFromStart: true, sent: 100, setUp: "x=1" });
-  expect(earlyStopTexts([dead, runOf([])], 600)).toEqual([
+  expect(earlyStopTexts([dead, runOf([])], () => 600)).toEqual([
     "The load stopped after 100 of 600 requests, because none had succeeded (x=1).",
   ]);
-  expect(earlyStopTexts([dead], 100)).toEqual([]);
+  expect(earlyStopTexts([dead], () => 100)).toEqual([]);
 });

@@ -108,6 +108,9 @@ export function runOf(outages: readonly Outage[], fields: Partial<LoadRun> = {})
     wan: [],
     parameters: {},
     setUp: "",
+    from: "pc/host",
+    to: "http://10.5.0.11/",
+    tcpRevision: 3,
     failure: null,
     ...fields,
   };

@@ -10,7 +10,8 @@ import {
   runName,
   worstFirst,
 } from "../../load/comparison.ts";
-import { figuresOf, markersOf, panelsOf, REQUESTS, timeAxis } from "../../load/page/plots.ts";
+import { figuresOf, type Legend, markersOf, panelsOf, REQUESTS, timeAxis } from "../../load/page/plots.ts";
+import { ratePanels } from "../../load/page/rate-plots.ts";
 import {
   callTexts,
   eventText,
@@ -86,19 +87,21 @@ function addHistory(sheet: Sheet, run: LoadRun): void {
   sheet.text(moreText(history, listed.length), SOFT);
 }
 
+function addPanel(sheet: Sheet, title: string, legend: Legend, chart: Plot.PlotOptions): void {
+  sheet.gap();
+  sheet.text(title, BOLD);
+  sheet.legend(legend.slice(0, MAX_LISTED));
+  sheet.text(moreText(legend), SOFT);
+  sheet.charts([chart]);
+}
+
 function addRun(sheet: Sheet, run: LoadRun): void {
   const figures = figuresOf(run).map(([name, value]) => `${name}: ${value}`);
   sheet.text(`${figures.join("; ")}.`);
   for (const text of run.violations) sheet.text(`Failed: ${text}.`, BAD);
   for (const text of run.recovery?.remains ?? []) sheet.text(`Not back: ${text}.`, BAD);
   for (const text of [...callTexts(run), ...outlookTexts(run)]) sheet.text(text);
-  for (const [title, legend, chart] of panelsOf(run)) {
-    sheet.gap();
-    sheet.text(title, BOLD);
-    sheet.legend(legend.slice(0, MAX_LISTED));
-    sheet.text(moreText(legend), SOFT);
-    sheet.charts([chart(run, SHEET_WIDTH)]);
-  }
+  for (const [title, legend, chart] of panelsOf(run)) addPanel(sheet, title, legend, chart(run, SHEET_WIDTH));
   sheet.gap();
   addHistory(sheet, run);
 }
@@ -111,6 +114,7 @@ export function loadImage(report: LoadReport, verdict: PageVerdict): string {
   sheet.gap();
   for (const text of conclusions.slice(0, MAX_LISTED)) sheet.text(text);
   sheet.text(moreText(conclusions), SOFT);
+  for (const [title, legend, chart] of ratePanels(runs)) addPanel(sheet, title, legend, chart(SHEET_WIDTH));
   if (runs.length > 1) {
     sheet.gap();
     sheet.text("Requests of each run over time, worst first", BOLD);

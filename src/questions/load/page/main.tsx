@@ -11,6 +11,8 @@ import { plotted } from "../../sweep/page/plots.ts";
 import { endsTooSoon } from "../chance.ts";
 import {
   hasTable,
+  inTableOrder,
+  isCurve,
   type LoadPage,
   type LoadRun,
   longestOutageText,
@@ -34,6 +36,7 @@ import {
   timeOf,
 } from "../wording.ts";
 import { figuresOf, markersOf, panelsOf } from "./plots.ts";
+import { type RatePanel, ratePanels } from "./rate-plots.ts";
 
 function Figures({ run }: { run: LoadRun }): JSX.Element {
   return (
@@ -48,10 +51,13 @@ function Figures({ run }: { run: LoadRun }): JSX.Element {
   );
 }
 
-function Plots({ run, width }: { run: LoadRun; width: number }): JSX.Element {
+/** It draws again when `source` changes. */
+function Plots({ panels, source }: { panels: readonly RatePanel[]; source: object }): JSX.Element {
+  const box = useRef<HTMLDivElement>(null);
+  const width = useSize(box).w;
   return (
-    <>
-      {panelsOf(run).map(([title, legend, plot]) => (
+    <div ref={box}>
+      {panels.map(([title, legend, plot]) => (
         <div key={title}>
           <div class="legend">
             <h3>{title}</h3>
@@ -62,10 +68,10 @@ function Plots({ run, width }: { run: LoadRun; width: number }): JSX.Element {
               </span>
             ))}
           </div>
-          <Drawing draw={() => plotted(plot(run, width))} inputs={[run, width]} />
+          <Drawing draw={() => plotted(plot(width))} inputs={[source, width]} />
         </div>
       ))}
-    </>
+    </div>
   );
 }
 
@@ -130,7 +136,10 @@ function Runs({
       <table>
         <thead>
           <tr>
-            <th>{shown.failure === null ? "SET-UP" : "FAILURE"}, worst first</th>
+            <th>
+              {shown.failure === null ? "SET-UP" : "FAILURE"}
+              {isCurve(runs) ? "" : ", worst first"}
+            </th>
             <th class="number">FAILED</th>
             <th class="number">OUTAGE</th>
             {!shown.recovery && <th class="number">P50</th>}
@@ -140,7 +149,7 @@ function Runs({
           </tr>
         </thead>
         <tbody>
-          {worstFirst(runs).map((run) => (
+          {inTableOrder(runs).map((run) => (
             <tr key={runName(run)} class={run === shown ? "shown" : ""}>
               <td>
                 <button type="button" aria-pressed={run === shown} onClick={() => show(run)}>
@@ -213,6 +222,7 @@ function Page(report: Data): JSX.Element {
               </p>
             ))}
             <Runs report={report} shown={run} show={show} />
+            <Plots panels={ratePanels(runs)} source={runs} />
           </section>
         )}
       </header>
@@ -228,7 +238,10 @@ function Page(report: Data): JSX.Element {
           {run.recovery?.state === "lost" && <Loss {...run.recovery} />}
           {paragraphs([...callTexts(run), ...outlookTexts(run)])}
           <div ref={box}>
-            <Plots run={run} width={width} />
+            <Plots
+              panels={panelsOf(run).map(([title, legend, plot]) => [title, legend, (w) => plot(run, w)])}
+              source={run}
+            />
           </div>
         </section>
       </main>
