@@ -64,6 +64,8 @@ export interface LabFile {
   readonly ambiguousBlocks: readonly number[];
   /** For each line index, whether it is known to be a command, output, a file, a comment or a `text` block. */
   readonly isRead: readonly boolean[];
+  /** For each line index, whether it is in a block of code. */
+  readonly isCode: readonly boolean[];
   /** The files embedded in the lab file, by name. */
   readonly files: ReadonlyMap<string, string>;
   /** The line on which each of them starts. */
@@ -101,9 +103,11 @@ export function parseLabFile(source: SourceText): LabFile {
   const fileLines = new Map<string, number>();
   const functions = new Set([...source.text.matchAll(FUNCTION)].map((found) => found[1] ?? found[2]));
   const isRead = lines.map((_, i) => i <= end);
+  const isCode = lines.map(() => false);
   // No reader of a tutorial sees its comments, but a lab may keep its set-up in one.
   for (const block of codeBlocks(source, end + 1, !hasTopology)) {
     const { from } = block;
+    isCode.fill(true, from, from + block.lines.length);
     const { language, name, isUsual } = labelOf(block, hasTopology);
     const markRead = (): void => void isRead.fill(true, from, from + block.lines.length);
     if (language === "text" || NAMES_PATH.test(name ?? "")) markRead();
@@ -134,6 +138,7 @@ export function parseLabFile(source: SourceText): LabFile {
     commands,
     ambiguousBlocks,
     isRead,
+    isCode,
     files,
     fileLines,
   };

@@ -20,10 +20,10 @@ export const codeIn = ({ source, commands, files }: LabFile): SourceText =>
   new SourceText(source.file, [...commands.map(({ text }) => text), ...files.values()].join("\n"));
 
 /** Returns a doubt for each line that may be a command, and does not run. `lost` has further ones. */
-export const lostLineDoubts = ({ source, isRead }: LabFile, lost: readonly number[]): Doubt[] =>
-  [...lost, ...strayLines(source.lines, isRead)].map((line) => ({
+export const lostLineDoubts = (labFile: LabFile, lost: readonly number[]): Doubt[] =>
+  [...lost, ...strayLines(labFile)].map((line) => ({
     ...skipped(
-      `${source.file}:${line}: what looks like a command did not run`,
+      `${labFile.source.file}:${line}: what looks like a command did not run`,
       "give it a `bash` block without prompts or prose, or mark its block as `text`",
     ),
     ...(!lost.includes(line) && { mayCauseFailures: true }),

@@ -54,6 +54,16 @@ test.each([
   [`Then run:\n\`${DROP}\`.`, 6],
   [`\`\`\`${DROP}\n\`\`\``, 5],
   ["1. ufw deny 80", 5],
+  ...["doas", "doas -u root", "(host) sudo", "12", "\uff04", "\u200b"].map((start): [string, number] => [
+    fenced("bash", "", `${start} iptables -A INPUT -j DROP`.replace("\u200b ", "\u200b")),
+    6,
+  ]),
+  ...[
+    "sudo iptables \\\n  -A INPUT -j DROP",
+    "iptables-restore < rules",
+    "$IPT -A INPUT -j DROP",
+    "ifconfig eth0 10.0.0.1",
+  ].map((body): [string, number] => [fenced("fish", "", body), 6]),
   ["echo 0 > /proc/sys/net/ipv4/ip_forward", 5],
   ["iptables -A INPUT -m comment --comment 'a long \\", 5],
 ])("%j leaves the run and its questions undecided", (form, line) => {
@@ -68,6 +78,7 @@ test.each([
   `<!--\n${fenced("bash")}\n\n-->`,
   `<!-- ${fenced("bash")} -->`,
   `To undo it, run \`${DROP}\`.\n\`iptables -F\` removes all rules.`,
+  fenced("output", "", "bridge name\tbridge id\niptables v1.8.9 (nf_tables)\n$x = 5\ndoas iptables -L"),
   "iptables is a firewall, and the\nbridge is up.",
   "<pre>ping -c 1 8.8.8.8\niptables -L -n</pre>",
 ])("%j has no effect", (form) => {
