@@ -46,7 +46,8 @@ lab$ capture start fragments
 client$ ping -c 2 -s 4000 10.2.0.10; ping -c 2 -s 4000 2001:db8:1::1
 lab$ capture stop
 lab$ capture start errors
-client$ ping -c 1 -t 1 10.2.0.10; curl -s 10.2.0.10:81; true
+client$ ping -c 1 -t 1 10.2.0.10; curl -s 10.2.0.10:81
+[7]
 lab$ capture stop
 client$ curl -s -o /dev/null '10.2.0.10:8080/data?size=300000' &
 lab$ wait 33ms
@@ -59,7 +60,8 @@ lab$ wait 1s
 lab$ capture stop
 lab$ capture start lost
 router$ iptables -A FORWARD -p tcp --sport 8080 -j DROP
-client$ curl -s -m 2 10.2.0.10:8080; true
+client$ curl -s -m 2 10.2.0.10:8080
+[28]
 lab$ crash n2
 client$ ping -c 1 10.1.0.1
 lab$ capture stop

@@ -21,7 +21,7 @@ async function record(example: Example) {
   const curl = `curl -s -m 4 -o /dev/null '${example.url}'`;
   writeFileSync(lab, text);
   const { json } = await withJson<{ journeys: Journey[] }>(own, "trace", lab, "--from", "client", curl);
-  writeFileSync(lab, text + block(["lab$ capture start request", `client$ ${curl}; sleep 2`]));
+  writeFileSync(lab, text + block(["lab$ capture start request", `client$ ${curl} || true; sleep 2`]));
   expect(await meshwire("run", lab, "--captures", own, "--capture-format", "pcap")).toMatchObject({
     status: 0,
   });
