@@ -296,13 +296,13 @@ test.each([
   expect(leaksIn(JSON.stringify(ownLab(lab, () => {})))).toEqual([]);
 });
 
-test("the password in a redirect and the User-Agent of a proxy get substitutes", () => {
+test("the password in a redirect, and the query and User-Agent of a proxy, get substitutes", () => {
   const commands =
     "a$ whoami --port 81 & nginx -c /root/site.conf; sleep 1; curl -si 127.0.0.1/old 127.0.0.1";
   const files = planted({
     "site.conf": `events {} http { server { listen 80;
       location /old { return 302 https://me:§@shop.test/; }
-      location / { proxy_set_header User-Agent §; proxy_pass http://127.0.0.1:81; } } }`,
+      location / { proxy_set_header User-Agent §; proxy_pass http://127.0.0.1:81/?s=§&size=1§&wait=§; } } }`,
     "lab.md": labFile("", commands),
   });
   const report = reportAndJson(join(saved(files), "lab.md"));

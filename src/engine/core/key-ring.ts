@@ -74,10 +74,23 @@ export class Substitutes {
   }
 }
 
+const LAST_DIGITS = 36;
+const UPPER_A = 0x41;
+
+/** Only the last digit is no capital, so no number starts with another, and the reader of a stream knows its end. */
+function numberText(count: number): string {
+  let text = (count % LAST_DIGITS).toString(LAST_DIGITS);
+  for (let rest = Math.floor(count / LAST_DIGITS); rest > 0; rest = Math.floor(rest / 26))
+    text = String.fromCharCode(UPPER_A + (rest % 26)) + text;
+  return text;
+}
+
 /** The texts that substitutes have replaced in the control traffic and the HTTP heads of one lab. */
 export class TextSubstitutes {
   /** The words of HTTP heads that are known to need none. */
   readonly clear = new Set<string>();
+  /** Whether a program has sent a substitute in a stream, whose reads can divide it. */
+  isInStreams = false;
   private readonly byOriginal = new Map([["", ""]]);
   private readonly bySubstitute = new Map([["", ""]]);
   /** The next number for each length in bytes. */
@@ -90,7 +103,7 @@ export class TextSubstitutes {
     const { length } = utf8Encode(original);
     let count = this.counts.get(length) ?? 0;
     // A number that outgrows a text of one or two bytes may equal the substitute of a longer one.
-    do substitute = (count++).toString(36).padStart(length, "*");
+    do substitute = numberText(count++).padStart(length, "*");
     while (this.bySubstitute.has(substitute));
     this.counts.set(length, count);
     this.byOriginal.set(original, substitute);

@@ -21,10 +21,11 @@ const USER_INFO = /(?<=\/\/)[^\s/?]+(?=@)/;
 /** A shorter word has too few substitutes. */
 const WORD = /[^\s\0,;&="]{4,}/g;
 /** Captures the name of a parameter and its value. The built-in server reads the size of its response, and its delay. */
-const PARAMETER = /(?<=[?&])(?!(?:s|size|wait)=)([^\s&=]*=)?([^\s&]*)/g;
+const PARAMETER = /(?<=[?&])(?!(?:s=\d{1,5}|size=\d{1,11})(?![^\s&]))([^\s&=]*=)?([^\s&]*)/g;
 /** The head of a body with fields, as `curl -d` sends it. */
 const FORM = /^(?=.*^content-length:).*^content-type: application\/(?:json|x-www-form)/ims;
-const SUBSTITUTE = /\*+[\da-z]+/g;
+const SUBSTITUTE = /(?<!\*)\*+[A-Z]*[\da-z]/g;
+const PARTIAL_SUBSTITUTE = /(?<!\*)\*+[A-Z]*$/;
 
 /** Replaces each word of a head that may be a credential. */
 function mapWords(head: string, replace: (word: string) => string): string {
@@ -66,9 +67,21 @@ export function withSubstitutes(kernel: Kernel, message: string, isOwnBody = fal
 export function rawWithSubstitutes(kernel: Kernel, text: string): string {
   const onWire = substituterOf(kernel);
   if (onWire === null) return text;
+  const inStream = (word: string): string => {
+    const sent = onWire(word);
+    if (sent === word) return word;
+    kernel.keys.texts.isInStreams = true;
+    if (!sent.startsWith("*"))
+      kernel.noteNotModelled("this many short words in a container's data", "some arrive changed", "any");
+    return sent;
+  };
   const [head] = /^\S+ \S+ HTTP\/.*?(?:\n\r?\n|$)/s.exec(text) ?? [""];
-  return mapWords(head, onWire) + text.slice(head.length).replace(WORD, onWire);
+  return mapWords(head, inStream) + text.slice(head.length).replace(WORD, inStream);
 }
+
+/** Returns the end of a read that may be the start of a substitute, or "". */
+export const partialSubstitute = ({ keys }: Kernel, text: string): string =>
+  (keys.texts.isInStreams && PARTIAL_SUBSTITUTE.exec(text)?.[0]) || "";
 
 /** Returns such text as its sender wrote it. With `mayRelay`, the receiver can pass its words on unchanged. */
 export function rawWithOriginals({ keys }: Kernel, text: string, mayRelay: boolean): string {

@@ -6,7 +6,7 @@ import { ResolveError, resolveHost } from "../../host/dns/resolver.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { closeSocket, connectTcp, readableTcp, recvTcp, sendTcp } from "../../host/socket.ts";
 import { NotModelledError, SysError, strerror } from "../../util/errors.ts";
-import { inputBytes, receivedText } from "../command/own-text.ts";
+import { inputBytes, streamReader } from "../command/own-text.ts";
 import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
 
 const TELNET_PORT = 23;
@@ -15,6 +15,7 @@ const CLOSED = "Connection closed by foreign host.\n";
 /** Relays data until the peer or the piped input closes. Newlines are sent as CRLF. */
 function* relay(sk: TcpSock, context: ToolContext): Coroutine<void> {
   const { input, print } = context;
+  const read = streamReader(context);
   for (;;) {
     const text = input === undefined || input.readable === null ? "" : input.available();
     if (text === null) return;
@@ -22,8 +23,8 @@ function* relay(sk: TcpSock, context: ToolContext): Coroutine<void> {
     else if (!readableTcp(sk)) yield { queues: input?.readable == null ? [sk.wq] : [input.readable, sk.wq] };
     if (!readableTcp(sk)) continue;
     const data = yield* recvTcp(sk);
+    print(read(data));
     if (data.length === 0) return;
-    print(receivedText(data, context));
   }
 }
 

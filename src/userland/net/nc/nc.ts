@@ -26,7 +26,7 @@ import {
 } from "../../../host/socket.ts";
 import { SysError, strerror, UsageError, withSysError } from "../../../util/errors.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
-import { inputBytes, receivedText } from "../../command/own-text.ts";
+import { inputBytes, receivedText, type StreamReader, streamReader } from "../../command/own-text.ts";
 import type { StandardInput, Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { type NcArgs, parseNc } from "./nc-args.ts";
 
@@ -126,13 +126,14 @@ function* connectStream(args: NcArgs, addr: number, port: number, context: ToolC
 export function* pump(args: NcArgs, sk: TcpSock, context: ToolContext): Coroutine<void> {
   try {
     const budget = { left: args.packets || Number.POSITIVE_INFINITY };
-    if (!(yield* pumpInput(args, sk, context, budget))) return;
+    const read = streamReader(context);
+    if (!(yield* pumpInput(args, sk, context, budget, read))) return;
     if (args.quitSec > 0) yield* sleep(args.quitSec * SEC);
     if (args.shutdownAtEof) shutdownTcp(sk);
     for (; budget.left > 0; budget.left--) {
       const data = yield* recvTcp(sk, 65536, args.waitSec > 0 ? args.waitSec * SEC : undefined);
+      context.print(read(data ?? new Uint8Array()));
       if (data === null || data.length === 0) return;
-      context.print(receivedText(data, context));
     }
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
@@ -149,6 +150,7 @@ export function* pumpInput(
   sk: TcpSock,
   context: ToolContext,
   budget: { left: number },
+  read: StreamReader = streamReader(context),
 ): Coroutine<boolean> {
   const input = inputOf(args, context);
   let hasEnded = false;
@@ -163,8 +165,8 @@ export function* pumpInput(
     if (hasEnded || !readableTcp(sk)) continue;
     const data = yield* recvTcp(sk, 65536);
     hasEnded = data.length === 0;
+    context.print(read(data));
     if (hasEnded && args.listen) return false;
-    context.print(receivedText(data, context));
     if (!hasEnded && --budget.left === 0) return false;
   }
   return !hasEnded;

@@ -13,7 +13,7 @@ import { acceptTcp, closeSocket, connectTcp, listenTcp, sendTcp } from "../../..
 import { NotModelledError, SysError, strerror, UsageError, unlessSysError } from "../../../util/errors.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
 import { readOptions } from "../../command/options.ts";
-import { receivedText } from "../../command/own-text.ts";
+import { streamReader } from "../../command/own-text.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { destinations, listenAddress, pump, pumpInput, runNc } from "./nc.ts";
 import { type NcArgs, parseNc } from "./nc-args.ts";
@@ -108,12 +108,14 @@ function* execOn(sk: TcpSock, command: readonly string[], context: ToolContext):
       unsent.shift();
     }
   };
+  const read = streamReader(context);
   const take = (): string | null => {
     flush();
     const data = unlessSysError(() => tcpRecvmsg(sk, 65536));
     // A reset ends the input.
     if (data === undefined) return null;
-    return data === null ? "" : receivedText(data, context) || null;
+    if (data === null) return "";
+    return read(data) || (data.length === 0 ? null : "");
   };
   yield* context.exec(["env", ...variables, ...command], context.ns, undefined, {
     input: { readable: sk.wq, take, closeRead: () => {} },

@@ -9,7 +9,7 @@ import type { Coroutine } from "../../../host/process.ts";
 import { readableTcp, sendTcp, shutdownTcp } from "../../../host/socket.ts";
 import { reads } from "../../../host/wire.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
-import { inputBytes, receivedText } from "../../command/own-text.ts";
+import { inputBytes, type StreamReader, streamReader } from "../../command/own-text.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import type { Address } from "./address.ts";
 
@@ -38,9 +38,11 @@ export class Stdio implements Endpoint {
   private readonly context: ToolContext;
   /** Input that did not fit into the last block. */
   private kept: string;
+  private readonly textOf: StreamReader;
 
   constructor(context: ToolContext) {
     this.context = context;
+    this.textOf = streamReader(context);
     this.kept = context.input === undefined ? context.stdin : "";
   }
 
@@ -61,7 +63,11 @@ export class Stdio implements Endpoint {
 
   // biome-ignore lint/correctness/useYield: it never waits
   *write(data: Uint8Array): Coroutine<void> {
-    this.context.print(receivedText(data, this.context));
+    this.context.print(this.textOf(data));
+  }
+
+  finish(): void {
+    this.context.print(this.textOf(new Uint8Array()));
   }
 }
 
@@ -95,11 +101,13 @@ export class FileEnd implements Endpoint {
   private readonly files: Files;
   private readonly context: ToolContext;
   private readonly append: boolean;
+  private readonly textOf: StreamReader;
   private left: string;
   /** The file offset, which reads and writes share. */
   private offset = 0;
 
   constructor(address: Extract<Address, { kind: "file" }>, context: ToolContext) {
+    this.textOf = streamReader(context);
     this.append = address.append;
     this.path = address.path.replace(/^\.\//, "");
     this.files = context.files;
@@ -121,8 +129,16 @@ export class FileEnd implements Endpoint {
 
   // biome-ignore lint/correctness/useYield: it never waits
   *write(data: Uint8Array): Coroutine<void> {
+    this.store(this.textOf(data));
+  }
+
+  finish(): void {
+    const rest = this.textOf(new Uint8Array());
+    if (rest !== "") this.store(rest);
+  }
+
+  private store(text: string): void {
     const stored = this.files.get(this.path) ?? "";
-    const text = receivedText(data, this.context);
     const start = this.append ? stored.length : this.offset;
     this.offset = start + text.length;
     this.files.set(this.path, stored.slice(0, start) + text + stored.slice(this.offset));

@@ -5,7 +5,7 @@ import { ResolveError, resolveHost } from "../../../host/dns/resolver.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { closeSocket, connectTcp, openUdp, recvTcp, recvUdp, sendTcp } from "../../../host/socket.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
-import { inputBytes, receivedText, type Sender } from "../../command/own-text.ts";
+import { inputBytes, receivedText, type Sender, streamReader } from "../../command/own-text.ts";
 import { Pipe } from "./pipe.ts";
 import { Input, type Sink } from "./streams.ts";
 
@@ -49,10 +49,15 @@ function* connect(shell: Shell, protocol: string, addr: number, port: number): C
   const sender = { process, files: shell.context.files };
   if (protocol === "tcp") {
     const sk = yield* connectTcp(process, addr, port);
+    const read = streamReader(sender);
     return {
       send: (text) => sendTcp(sk, inputBytes(text, sender)),
       *receive() {
-        return receivedText(yield* recvTcp(sk), sender);
+        for (;;) {
+          const data = yield* recvTcp(sk);
+          const text = read(data);
+          if (text !== "" || data.length === 0) return text;
+        }
       },
       resetOnClose() {
         sk.lingerReset = true;
