@@ -10,13 +10,12 @@ export const nodeAddress = (index: number): string => `203.0.113.${11 + index}`;
 export function lanNetwork(orchestrator: "docker" | "kubernetes", nodes: readonly string[]): Network {
   const machines = nodes.map((name, i) => [name, { lan: nodeAddress(i), [orchestrator]: true }]);
   return {
-    topology: yamlText({
-      segments: { lan: { subnet: SUBNET } },
-      machines: { client: { lan: CLIENT_ADDRESS }, ...Object.fromEntries(machines) },
-    }),
+    segments: yamlText({ segments: { lan: { subnet: SUBNET } } }),
+    machines: yamlText({ machines: { client: { lan: CLIENT_ADDRESS }, ...Object.fromEntries(machines) } }),
     summary: "The lab assumes that the client and the nodes share one segment, without a firewall.",
     clientAddress: CLIENT_ADDRESS,
     addresses: new Map(nodes.map((name, i) => [name, nodeAddress(i)])),
+    entrances: [nodeAddress(0)],
     parts: [],
   };
 }

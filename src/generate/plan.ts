@@ -16,6 +16,8 @@ export interface Step {
   readonly command: string;
   /** Lines of expected output. Default: only exit status 0. */
   readonly expected?: readonly string[];
+  /** The workload whose parameter the command gets as `$to`. */
+  readonly moves?: string;
 }
 
 /** Commands, with a sentence that gives their purpose or the assumption that they make. */
@@ -35,12 +37,15 @@ export interface Part {
 /** The machines of a lab: one LAN, or several sites. */
 export interface Network {
   /** Their keys in the front matter, as YAML. */
-  readonly topology: string;
+  readonly segments: string;
+  readonly machines: string;
   /** Describes them in Markdown. */
   readonly summary: string;
   readonly clientAddress: string;
   /** The address at which the client calls each node. */
   readonly addresses: ReadonlyMap<string, string>;
+  /** The addresses of a name that any node serves: one, or one in each site. */
+  readonly entrances: readonly string[];
   /** The commands that join them into a cluster. */
   readonly parts: readonly Part[];
 }
@@ -67,12 +72,19 @@ export interface Request {
   readonly after?: readonly Step[];
 }
 
+/** The nodes that may run a workload. */
+export interface Place {
+  readonly nodes: readonly string[];
+  /** They rest on a label or a host name that the sites do not define. */
+  readonly isGuess: boolean;
+}
+
 export interface LabPlan {
   readonly network: Network;
   readonly settings: Pick<Topology, "profile" | "kubernetes" | "images" | "calls">;
   readonly workloads: readonly Workload[];
-  /** On sites: each service, and the nodes that may run it. */
-  readonly placed?: ReadonlyMap<string, readonly string[]> | undefined;
+  /** On sites: each workload that a parameter can move. */
+  readonly placed?: ReadonlyMap<string, Place> | undefined;
   /** Sentences about the assumptions that no section states. */
   readonly assumptions: readonly string[];
   /** Clauses about calls that are not made, or that may fail. They leave the lab decided. */

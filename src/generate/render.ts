@@ -1,6 +1,8 @@
 /** Writes a plan as a lab file. */
 import { Document, visit } from "yaml";
+import { distinct } from "../util/group-by.ts";
 import { wrap } from "../util/wrap.ts";
+import { parameterLines, parametersOf } from "./moves.ts";
 import {
   type Block,
   type LabPlan,
@@ -34,8 +36,13 @@ export function yamlText(keys: object): string {
   return document.toString({ lineWidth: 0 }).trimEnd();
 }
 
-const keysOf = ({ settings, doubts, replaced = [] }: LabPlan): object => ({
+const keysOf = ({
+  settings: { calls: _, images = {}, ...settings },
+  doubts,
+  replaced = [],
+}: LabPlan): object => ({
   ...settings,
+  ...(Object.keys(images).length > 0 && { images }),
   ...(replaced.length > 0 && { replaced: replaced.map((one) => ({ ...one, what: oneLine(one.what) })) }),
   ...(doubts.length > 0 && {
     undecided: doubts.map(({ what, remedy, mayCauseFailures }) => ({
@@ -62,11 +69,15 @@ export const section = ({ text, steps }: Section): Block[] =>
 export const part = (heading: string, blocks: readonly Block[]): string[] =>
   blocks.length === 0 ? [] : [`## ${heading}`, ...blocks.map(blockText)];
 
-/** Writes a lab file. `keys` join those of the network, and `parts` follow its set-up. */
-export function renderLab(title: string, network: Network, parts: readonly Part[], keys?: object): string {
-  const frontMatter = [network.topology, ...(keys === undefined ? [] : [yamlText(keys)])];
+/** Writes a lab file. `keys` are the paragraphs of its front matter, and `parts` follow the set-up of its network. */
+export function renderLab(
+  title: string,
+  keys: readonly string[],
+  network: Network,
+  parts: readonly Part[],
+): string {
   return `${[
-    ["---", ...frontMatter, "---", `# ${prose(title)}`].join("\n"),
+    ["---", keys.filter(Boolean).join("\n\n"), "---", `# ${prose(title)}`].join("\n"),
     blockText(network.summary),
     ...[...network.parts, ...parts].flatMap(({ heading, blocks }) => part(heading, blocks)),
   ].join("\n\n")}\n`;
@@ -74,6 +85,19 @@ export function renderLab(title: string, network: Network, parts: readonly Part[
 
 /** curl does not look up addresses or `localhost` in /etc/hosts. */
 const isResolvable = (host: string): boolean => !/(?:^|\.)localhost$|^[\d.]+$/.test(host);
+
+/** The name of an application that has an entrance in each site, and no name of its own. */
+export const SITES_NAME = "app.test";
+
+/** Returns the command that gives a name several addresses, of which a wildcard may repeat another. */
+export function hostsCommand(addresses: readonly string[], host: string): string {
+  const once = addresses.some((one) => one.startsWith("<")) ? " | awk '!seen[$0]++'" : "";
+  return `for ip in ${addresses.join(" ")}; do \\\n    echo $ip ${sh`${host}`}; done${once} >>/etc/hosts`;
+}
+
+/** With several entrances, an HTTP request goes to a name, so that a client can try the next address. */
+const withName = (request: Request, { entrances }: Network): Request =>
+  entrances.length > 1 && request.scheme.startsWith("http") ? { host: SITES_NAME, ...request } : request;
 
 /** A random choice misses one of three backends in 0.03 % of the runs. */
 const REPEATS = 20;
@@ -125,12 +149,14 @@ const SUMMARY = `set -o pipefail; summary() { grep -iE \\
 const GUESS = ": 'Assumed: the real images listen on the ports under `images`.'";
 
 function requestSections(plan: LabPlan): Section[] {
-  const { network, requests, settings } = plan;
-  const hosts = requests.flatMap(({ host, node }, i) =>
-    host === undefined || !isResolvable(host) || requests.findIndex((other) => other.host === host) < i
-      ? []
-      : `echo ${network.addresses.get(node) ?? `$(getent hosts ${node} || echo ${node})`} ${sh`${host}`} >>/etc/hosts`,
-  );
+  const { network, settings } = plan;
+  const requests = plan.requests.map((request) => withName(request, network));
+  const hosts = distinct(requests.flatMap(({ host }) => host ?? []).filter(isResolvable)).map((host) => {
+    const nodes = requests.flatMap((request) => (request.host === host ? request.node : []));
+    if (network.entrances.length > 1) return hostsCommand(distinct([...nodes, ...network.entrances]), host);
+    const [node] = nodes;
+    return `echo ${network.addresses.get(node) ?? `$(getent hosts ${node} || echo ${node})`} ${sh`${host}`} >>/etc/hosts`;
+  });
   return [
     {
       text: `The client is ${network.clientAddress}. RemoteAddr is the address that the application sees, and X-Forwarded-For is the one that a proxy reports. Requests follow redirects and accept any certificate.`,
@@ -153,8 +179,32 @@ const CAPTURE: Section = {
 const LEGEND =
   "A command fails unless it prints the lines below it. `[0]` is its exit status.\n`meshwire reach FILE --from client` lists every exposed port.";
 
+const CALLS_COMMENT = "# What each request does. `times` is the number of round trips of a call.";
+
+/** The keys that users edit come before the machines, which take many lines. */
+function frontMatterOf(plan: LabPlan): string[] {
+  const {
+    network,
+    settings: { calls },
+  } = plan;
+  const keys = keysOf(plan);
+  return [
+    network.segments,
+    parameterLines(plan).join("\n"),
+    [...(calls?.length ? [CALLS_COMMENT] : []), ...(calls ? [yamlText({ calls })] : [])].join("\n"),
+    network.machines,
+    Object.keys(keys).length === 0 ? "" : yamlText(keys),
+  ];
+}
+
 export function renderPlan(title: string, plan: LabPlan): string {
-  const { network, assumptions, setup, requests, inside = [] } = plan;
+  const { network, assumptions, requests, inside = [] } = plan;
+  const parameters = parametersOf(plan);
+  const withParameter = (step: Step): Step =>
+    step.moves === undefined
+      ? step
+      : { ...step, command: `to=<${parameters.get(step.moves)}> ${step.command}` };
+  const setup = plan.setup.map(({ text, steps }) => ({ text, steps: steps.map(withParameter) }));
   const warnings = plan.warnings.map((text) => ({ machine: "client", command: sh`: ${text}` }));
   const files = [...plan.files].map(([name, text]) => ({
     info: `${/\.ya?ml$/.test(name) ? "yaml" : "text"} ${name}`,
@@ -171,5 +221,5 @@ export function renderPlan(title: string, plan: LabPlan): string {
     },
     { heading: "Files", blocks: files },
   ];
-  return renderLab(title, network, parts, keysOf(plan));
+  return renderLab(title, frontMatterOf(plan), network, parts);
 }

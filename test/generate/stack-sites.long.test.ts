@@ -42,8 +42,8 @@ test.each([
 
 test.each([
   [constrained([..."vwxyz"].map((name) => `hostname==${name}`)), SITES, "need 5 nodes"],
-  [constrained([""]), `${SITES} --cluster k3s`, "only a swarm"],
-  [manifests({}), SITES, "needs a stack file"],
+  [constrained([""]), `${SITES} --cluster k3s`, "cannot run a stack file"],
+  [manifests({}), `${SITES} --cluster swarm`, "cannot run manifests"],
   [{ "stack.yml": "name: a\nservices: { a: { image: a } }" }, SITES, "docker network create"],
 ])("input %# gives an error and no lab", async (files, options, message) => {
   const { status, stderr, lab } = await create(files, options);

@@ -24,7 +24,7 @@ function addSiteOptions(command: Command): Command {
       ).conflicts("template"),
     )
     .addOption(
-      new Option("--cluster <kind>", "the orchestrator for --site")
+      new Option("--cluster <kind>", "the orchestrator for --site; --from selects it by its files")
         .choices(["swarm", "k3s"] satisfies SitesOptions["cluster"][])
         .default("swarm"),
     )
@@ -32,6 +32,12 @@ function addSiteOptions(command: Command): Command {
       new Option("--connect <how>", "how the nodes of --site reach each other")
         .choices(["direct", "wireguard", "ipsec"] satisfies SitesOptions["connect"][])
         .default("direct"),
+    )
+    .addOption(
+      listOption(
+        "--rtt <pairs>",
+        "round trips between sites, or from the client, such as a-b=90ms,client-a=5ms (default: 20ms)",
+      ),
     );
 }
 
@@ -42,7 +48,7 @@ export function addNew(program: Command, context: CommandContext): void {
   )
     .summary("create a lab file from a template, sites or your files")
     .description(
-      "Create a lab file, by default with a two-node swarm, a service and a client. --site builds a cluster across your sites. --from deploys your own files, a stack also across --site, or copies real machines from their dumps and repeats the requests that failed in their captures.",
+      "Create a lab file, by default with a two-node swarm, a service and a client. --site builds a cluster across your sites. --from deploys your own stack or manifests, also across --site, or copies real machines from their dumps and repeats the requests that failed in their captures.",
     )
     .argument("<file>", "file to create, such as my-lab.md")
     .addOption(
@@ -61,12 +67,19 @@ export function addNew(program: Command, context: CommandContext): void {
     const { template, from, site, unfiltered = false, ...design } = options;
     if (unfiltered && from === undefined)
       throw new UsageError("--unfiltered needs --from with a directory of dumps and captures", 2);
-    const stray = ["cluster", "connect"].find((name) => command.getOptionValueSource(name) === "cli");
+    const stray = ["cluster", "connect", "rtt"].find((name) => command.getOptionValueSource(name) === "cli");
     if (site === undefined && stray !== undefined)
       throw new UsageError(`--${stray} needs the sites, as in --site aws-sg:2 --site home:1`, 2);
     if (from !== undefined) {
       const { createLabFrom } = await import("../new/from.ts");
-      context.status = createLabFrom(file, from, context.terminal, unfiltered, site && { ...design, site });
+      const cluster = command.getOptionValueSource("cluster") === "cli" ? design.cluster : undefined;
+      context.status = createLabFrom(
+        file,
+        from,
+        context.terminal,
+        unfiltered,
+        site && { ...design, site, cluster },
+      );
       return;
     }
     const { createLabFile, createSitesLab } = await import("../new/new.ts");

@@ -4,8 +4,10 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, isAbsolute, relative, sep } from "node:path";
 import { CALLS_ASSUMPTION } from "../../generate/calls.ts";
 import { readManifests } from "../../generate/manifests/read.ts";
-import type { Input, LabPlan, Network } from "../../generate/plan.ts";
+import { nodesText, parametersOf } from "../../generate/moves.ts";
+import type { Input, LabPlan } from "../../generate/plan.ts";
 import { oneLine, renderPlan } from "../../generate/render.ts";
+import type { Design } from "../../generate/sites/clusters.ts";
 import { designOf, type SitesOptions } from "../../generate/sites/lab-text.ts";
 import { isStackText, readStack } from "../../generate/stack/read.ts";
 import { loadWithGivenKeys } from "../../lab/file/given-keys.ts";
@@ -70,13 +72,28 @@ function proxyDoubts(file: string, text: string): Doubt[] {
   }
 }
 
-function placementText(placed: NonNullable<LabPlan["placed"]>, { addresses }: Network): string {
-  const nodesText = (nodes: readonly string[]): string =>
-    nodes.length === addresses.size ? "any" : shortList(nodes) || "none";
-  const rows = [...placed].map(([service, nodes]) => [oneLine(service), nodesText(nodes)]);
-  const advice =
-    'This placement is a guess. To move a service, edit the lines under "Set-up", or give it a constraint such as `node.hostname == b1`.';
-  return `\n${aligned([["SERVICE", "NODES"], ...rows]).join("\n")}\n\n${wrap(advice, "")}\n`;
+function placementText(file: string, plan: LabPlan): string {
+  const placed = [...plan.placed!];
+  const rows = placed.map(([name, place]) => [oneLine(name), nodesText(place, plan)]);
+  const guessed = placed.flatMap(([name, { isGuess }]) => (isGuess ? oneLine(name) : []));
+  const example = [...parametersOf(plan).values()][0];
+  const sentences = [
+    ...(guessed.length === 0 ? [] : [`The nodes of ${shortList(guessed)} are a guess.`]),
+    `To move a workload, give it a site or a node under \`parameters\`, at the top of ${file}.`,
+    `To compare two sites, add --set ${example}=a,b to a load.`,
+  ];
+  return `\n${aligned([["WORKLOAD", "NODES"], ...rows]).join("\n")}\n\n${wrap(sentences.join(" "), "")}\n`;
+}
+
+/** The options of `--site`, with the cluster only if the user has named it. */
+type GivenSites = Omit<SitesOptions, "cluster"> & { readonly cluster: SitesOptions["cluster"] | undefined };
+
+/** Throws UsageError. */
+function designFor(sites: GivenSites, isStack: boolean): Design {
+  const [cluster, files] = isStack ? (["swarm", "a stack file"] as const) : (["k3s", "manifests"] as const);
+  if ((sites.cluster ?? cluster) !== cluster)
+    throw new UsageError(`--cluster ${sites.cluster} cannot run ${files}; remove the option`, 2);
+  return designOf({ ...sites, cluster }, false);
 }
 
 /** Returns the exit status. Throws FileError if the input is invalid, or if the lab file exists or cannot be written. */
@@ -85,21 +102,21 @@ export function createLabFrom(
   from: readonly string[],
   terminal: Terminal,
   unfiltered = false,
-  sites?: SitesOptions,
+  sites?: GivenSites,
 ): number {
   const { captures, others } = splitCaptures(from);
   const { path, text, overrides } = readSources(others, terminal);
   const isStack = text !== null && [{ text }, ...overrides].some((one) => isStackText(one.text));
-  if (sites !== undefined && (!isStack || sites.cluster !== "swarm"))
-    throw new UsageError("--site with --from needs a stack file, and builds only a swarm", 2);
+  const hasDumps = text === null && captures.length === 0 && hasRecordings(path);
+  if (sites !== undefined && hasDumps)
+    throw new UsageError("--site needs a stack file or manifests, because dumps have their own sites", 2);
   const directory = withFileErrors(file, () => realpathSync(dirname(file)));
   const nameInLab = (other: string): string | null => {
     if (other === PIPE_NAME || !existsSync(other)) return null;
     const name = relative(directory, realpathSync(other));
     return name.split(sep)[0] === ".." || isAbsolute(name) ? null : name.replaceAll(sep, "/") || ".";
   };
-  if (text === null && captures.length === 0 && hasRecordings(path))
-    return createLabFromDumps(file, path, directory, terminal, { unfiltered });
+  if (hasDumps) return createLabFromDumps(file, path, directory, terminal, { unfiltered });
   if (unfiltered) throw new FileError(`${path}: --unfiltered needs a directory of dumps and captures`);
   const input = {
     path,
@@ -108,7 +125,7 @@ export function createLabFrom(
     directory,
     nameInLab,
     readText: readProjectFile,
-    sites: sites && designOf(sites),
+    sites: sites && designFor(sites, isStack),
   };
   const declared = firstResult(READERS, (read) => read(input));
   if (declared === null)
@@ -134,7 +151,7 @@ export function createLabFrom(
   terminal.out(
     `Created ${file}. Check its assumptions.\nTo send its requests, and to list the exposed ports:\n\n  npx meshwire run ${userWord(file)}\n  npx meshwire reach ${userWord(file)} --from client\n`,
   );
-  if (plan.placed !== undefined) terminal.out(placementText(plan.placed, plan.network));
+  if (plan.placed?.size) terminal.out(placementText(file, plan));
   terminal.out(figures);
   for (const note of warnings) terminal.out(`\n${wrap(oneLine(note), "")}\n`);
   if (doubts.length > 0) terminal.out(`\n${formatCaveats(doubts)}`);

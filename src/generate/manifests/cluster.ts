@@ -7,7 +7,7 @@ import { allowsNode } from "../../kube/control/workloads.ts";
 import { type Application, type Template, titleOf } from "./application.ts";
 import { NODE } from "./entrances.ts";
 
-const HOSTNAME = "kubernetes.io/hostname";
+export const HOSTNAME_LABEL = "kubernetes.io/hostname";
 const MAX_NODES = 30;
 /** The room on each node for the lab's own pods: the name server, Traefik and the clients. */
 const RESERVED_PODS = 10;
@@ -16,7 +16,7 @@ const K3S_RANGES = { pods: "10.42.0.0/16", services: "10.43.0.0/16" };
 const OTHER_PODS = "172.20.0.0/16";
 
 /** The labels of each node, by its name. */
-type Nodes = Map<string, Record<string, string>>;
+export type Nodes = Map<string, Record<string, string>>;
 
 function addNode(nodes: Nodes, labels: Record<string, string>): void {
   let number = nodes.size + 1;
@@ -38,7 +38,7 @@ function crowded(templates: readonly Template[], nodes: Nodes): { template: Temp
     const full = allowed.find(({ pods }) => sharesPort || pods > MAX_PODS_PER_NODE);
     const { nodeName, nodeSelector = {} } = template.spec;
     // More nodes would not help these pods in a real cluster either.
-    const isBound = nodeName || HOSTNAME in nodeSelector || template.owner.kind === "DaemonSet";
+    const isBound = nodeName || HOSTNAME_LABEL in nodeSelector || template.owner.kind === "DaemonSet";
     return full === undefined || isBound ? [] : [{ template, node: full.name }];
   });
 }
@@ -53,7 +53,7 @@ function makeRoom(app: Application, nodes: Nodes): void {
       app.doubt("skipped", what, "lower `replicas`, or add nodes to the lab");
       return;
     }
-    const { [HOSTNAME]: _, ...labels } = nodes.get(first.node)!;
+    const { [HOSTNAME_LABEL]: _, ...labels } = nodes.get(first.node)!;
     addNode(nodes, labels);
     app.assumptions.add("The cluster has enough nodes for all replicas.");
   }
@@ -71,7 +71,7 @@ export function placeNodes(app: Application): Nodes {
         Object.entries(wanted).every(([key, value]) => (labels[key] ?? value) === value),
     );
     if (fitting.length === 0) addNode(nodes, { ...wanted });
-    for (const [, labels] of HOSTNAME in wanted ? fitting.slice(0, 1) : fitting)
+    for (const [, labels] of HOSTNAME_LABEL in wanted ? fitting.slice(0, 1) : fitting)
       Object.assign(labels, wanted);
     if (JSON.stringify(spec).includes('"requiredDuringScheduling'))
       app.assumptions.add(`Every node satisfies the affinity of ${titleOf(owner)}.`);

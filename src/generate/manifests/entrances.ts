@@ -2,6 +2,7 @@
 
 import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { labelText } from "../../inspect/kubernetes/causes/manifests.ts";
+import { labName } from "../../kube/api/kinds.ts";
 import { containersOf, hostPortsOf } from "../../kube/api/pod.ts";
 import type { KubeObject, Service } from "../../kube/api/schema.ts";
 import {
@@ -11,15 +12,19 @@ import {
   ingressRoutes,
   routerOption,
 } from "../../kube/control/ingress.ts";
+import { type Port, portLabel } from "../../repair/design/flows.ts";
 import { routeMatches } from "../../userland/servers/traefik/ingress-provider.ts";
 import { nodeAddress } from "../lan.ts";
-import { type Request, type Section, type Step, sh } from "../plan.ts";
+import { type Place, type Request, type Section, type Step, sh } from "../plan.ts";
+import { type Layout, outsideAddress, publicFilter } from "../sites/layout.ts";
 import { type Application, type Template, titleOf } from "./application.ts";
 import { isProxy } from "./images.ts";
 
 /** The node that runs kubectl, and receives the requests that any node serves. */
 export const NODE = "n1";
 const FIRST_BALANCER = "198.51.100.1";
+const FIRST_NODE_PORT = 30000;
+const INGRESS_PORTS = [80, 443];
 const EXTERNAL_CLASS = /\b(?:alb|gce|application-gateway|cloudflare|tailscale|ngrok)\b/;
 
 export const kubectl = (namespace: string | undefined, rest: string, expected?: string[]): Step => ({
@@ -44,19 +49,35 @@ function schemeOf(
   return hasProxy(app, pods) && isTls(port, name) ? "https" : "http";
 }
 
+const portOf = (protocol: string, port: number): Port => ({
+  protocol: protocol === "UDP" ? "udp" : "tcp",
+  port,
+});
+
+/** The sites of a cluster, and the nodes that may run each workload. */
+interface Sites {
+  readonly design: Layout;
+  readonly placed: ReadonlyMap<string, Place>;
+}
+
 export class Entrances {
   readonly setup: Section[] = [];
   readonly requests: Request[] = [];
   readonly inside: Section[] = [];
+  /** The ports of the nodes that the gateways of sites must open. */
+  readonly ports: Port[] = [];
   private readonly app: Application;
+  private readonly sites: Sites | undefined;
   private readonly lookups: Step[] = [];
   private readonly clientNamespaces = new Set<string | undefined>();
   private balancers = 0;
 
-  constructor(app: Application) {
+  constructor(app: Application, sites?: Sites) {
     this.app = app;
+    this.sites = sites;
     this.setup.push({ text: "The cluster chooses these ports and nodes:", steps: this.lookups });
     const routes = ingressRoutes(app.store.list("Ingress"));
+    if (routes.length > 0) for (const port of INGRESS_PORTS) this.open("TCP", port);
     for (const route of routes) this.addRoute(route, routes);
     for (const service of app.store.list("Service"))
       if (service.spec.type === "ExternalName")
@@ -67,39 +88,71 @@ export class Entrances {
           `${titleOf(service)} has no selector`,
           "add one, or add its server as a machine",
         );
-      else if (service.spec.type === "ClusterIP" && !service.spec.externalIPs?.length)
+      else if (service.spec.type === "ClusterIP" && (sites || !service.spec.externalIPs?.length))
         this.addInside(service);
+      else if (sites !== undefined) this.addOnSites(service);
       else this.addService(service);
+    for (const service of app.store.list("Service").filter(({ spec }) => sites && spec.externalIPs?.length))
+      app.warnings.push(
+        `the client cannot call the external IPs of ${titleOf(service)}, because no gateway leads to them`,
+      );
     for (const pod of app.templates)
       for (const { hostPort: port, protocol, name } of hostPortsOf(pod.spec)) {
         const text = `Host port ${port} of ${titleOf(pod.owner)}`;
-        if (routes.length > 0 && [80, 443].includes(port))
+        if (routes.length > 0 && INGRESS_PORTS.includes(port))
           app.doubt(
             "not-modelled",
             `the built-in Traefik takes port ${port} from ${titleOf(pod.owner)}`,
             "remove one of them",
           );
-        else
-          this.requests.push({
-            text,
-            scheme: schemeOf(app, [pod], protocol, port, name),
-            node: this.nodeOf(pod),
-            port,
-          });
+        else {
+          this.open(protocol, port);
+          const node = this.nodeOf(pod);
+          if (node !== null)
+            this.requests.push({ text, scheme: schemeOf(app, [pod], protocol, port, name), node, port });
+        }
       }
   }
 
+  private isOpen(protocol: string, port: number): boolean {
+    return this.ports.map(portLabel).includes(portLabel(portOf(protocol, port)));
+  }
+
+  private open(protocol: string, port: number): void {
+    if (!this.isOpen(protocol, port)) this.ports.push(portOf(protocol, port));
+  }
+
   /** Returns a wildcard for a field that has a value only when the lab runs. */
-  private lookUp(name: string, { metadata }: KubeObject, target: string, field: string): string {
+  private lookUp(name: string, { metadata }: KubeObject, target: string, field: string, filter = ""): string {
     const wildcard = `<${name}${this.lookups.length + 1}>`;
-    this.lookups.push(kubectl(metadata.namespace, `get ${target} -o jsonpath='{${field}}'`, [wildcard]));
+    this.lookups.push(
+      kubectl(metadata.namespace, `get ${target} -o jsonpath='{${field}}'${filter}`, [wildcard]),
+    );
     return wildcard;
   }
 
-  private nodeOf({ owner, labels }: Template): string {
-    return owner.kind === "Pod"
-      ? this.lookUp("node", owner, sh`pod ${owner.metadata.name}`, ".status.hostIP")
-      : this.lookUp("node", owner, sh`pods -l ${labelText(labels)}`, ".items[0].status.hostIP");
+  /** Returns the address of a node that runs a pod; null, with a warning, if the client can call no such node. */
+  private nodeOf({ owner, labels }: Template): string | null {
+    const isPod = owner.kind === "Pod";
+    const target = isPod ? sh`pod ${owner.metadata.name}` : sh`pods -l ${labelText(labels)}`;
+    if (this.sites === undefined)
+      return this.lookUp("node", owner, target, `${isPod ? "" : ".items[0]"}.status.hostIP`);
+    const filter = publicFilter(this.sites.design, this.sites.placed.get(labName(owner))?.nodes);
+    if (filter === null) {
+      this.app.warnings.push(
+        `the client cannot call ${titleOf(owner)}, because no gateway leads to its nodes`,
+      );
+      return null;
+    }
+    const field = `${isPod ? "" : ".items[*]"}.spec.nodeName`;
+    return this.lookUp("node", owner, target, field, ` | tr ' ' '\\n'${filter} | grep -m1 .`);
+  }
+
+  /** Returns the node for the requests to a Service. */
+  private entranceOf(service: Service): string | null {
+    const [pod] = this.app.selectedBy(service);
+    if (service.spec.externalTrafficPolicy === "Local" && pod !== undefined) return this.nodeOf(pod);
+    return this.sites ? outsideAddress(this.sites.design.manager) : nodeAddress(0);
   }
 
   private addRoute(route: IngressRoute, routes: readonly IngressRoute[]): void {
@@ -147,7 +200,7 @@ export class Entrances {
       this.requests.push({
         text: `Through ${title} to ${wanted?.name}`,
         ...entry,
-        node: NODE,
+        node: this.sites ? outsideAddress(this.sites.design.manager) : NODE,
         path,
         ...(host === "" ? {} : { host }),
       });
@@ -157,8 +210,7 @@ export class Entrances {
   private addService(service: Service): void {
     const { metadata, spec, status } = service;
     const pods = this.app.selectedBy(service);
-    const node =
-      spec.externalTrafficPolicy === "Local" && pods.length > 0 ? this.nodeOf(pods[0]) : nodeAddress(0);
+    const node = this.entranceOf(service)!;
     const target = sh`service ${metadata.name}`;
     const addresses = [...(spec.externalIPs ?? [])];
     const steps: Step[] = [];
@@ -193,6 +245,52 @@ export class Entrances {
           node,
           port: nodePort || this.lookUp("port", service, target, `.spec.ports[${i}].nodePort`),
         });
+    }
+  }
+
+  /**
+   * ServiceLB of k3s gives each port of the nodes to one LoadBalancer. Other requests need a node port, whose number
+   * the gateways must know.
+   */
+  private addOnSites(service: Service): void {
+    const { app } = this;
+    const { metadata, spec } = service;
+    const given = app.store.list("Service").flatMap((one) => one.spec.ports ?? []);
+    const freePort = (protocol: string): number => {
+      let port = FIRST_NODE_PORT;
+      while (
+        given.some(({ nodePort }) => nodePort === port) ||
+        ["TCP", "UDP"].some((one) => this.isOpen(one, port))
+      )
+        port++;
+      this.open(protocol, port);
+      return port;
+    };
+    const own = spec.ports ?? [];
+    const isBalanced =
+      spec.type === "LoadBalancer" &&
+      !Object(spec).loadBalancerClass &&
+      own.every(({ protocol, port }) => !this.isOpen(protocol, port));
+    const ports = own.map((one) =>
+      isBalanced || one.nodePort ? one : { ...one, nodePort: freePort(one.protocol) },
+    );
+    if (ports.some((one, i) => one !== own[i]))
+      this.setup.push({
+        text: `Assumed: clients call ${titleOf(service)} at these node ports.`,
+        steps: [
+          kubectl(
+            metadata.namespace,
+            sh`patch service ${metadata.name} --type merge -p ${JSON.stringify({ spec: { ports } })}`,
+          ),
+        ],
+      });
+    const node = this.entranceOf(service);
+    for (const { port, nodePort, protocol, name } of ports) {
+      const called = isBalanced ? port : nodePort!;
+      this.open(protocol, called);
+      const text = `Port ${port} of ${titleOf(service)} (${spec.type})`;
+      const scheme = schemeOf(app, app.selectedBy(service), protocol, port, name);
+      if (node !== null) this.requests.push({ text, scheme, node, port: called });
     }
   }
 

@@ -6,6 +6,7 @@ import { KINDS, kindOf } from "../../kube/api/kinds.ts";
 import { isMapping } from "../../kube/api/manifest.ts";
 import { isPassive } from "../../kube/control/custom-resources.ts";
 import { SYSTEM_NAMESPACES } from "../../kube/control/system-objects.ts";
+import type { Topology } from "../../lab/file/topology.ts";
 import { dictOf } from "../../userland/docker/stack/normalise.ts";
 import { FileError } from "../../util/file-error.ts";
 import { groupBy } from "../../util/group-by.ts";
@@ -13,13 +14,16 @@ import { allowedFiles } from "../allowlist/files.ts";
 import { callsKey } from "../calls.ts";
 import { lanNetwork } from "../lan.ts";
 import { type Input, type LabPlan, type Section, sh } from "../plan.ts";
+import { CLUSTERS } from "../sites/clusters.ts";
+import { sitesNetwork } from "../sites/lab-text.ts";
 import { Application, titleOf } from "./application.ts";
 import { proxyStandIns, readBuilds } from "./builds.ts";
 import { callSections, keepsRunning, podCalls, workloadsOf } from "./calls.ts";
 import { addressRanges, placeNodes } from "./cluster.ts";
 import { doubtCopies } from "./copies.ts";
-import { Entrances, kubectl } from "./entrances.ts";
+import { Entrances, kubectl, NODE } from "./entrances.ts";
 import { declareImages, isProxy } from "./images.ts";
+import { placeOnSites, type SitePlacement } from "./on-sites.ts";
 import { doubtCircularWaits, doubtPages, doubtWaits, startupWait } from "./startup.ts";
 
 const COPY = "copied-manifests.yaml";
@@ -116,7 +120,11 @@ function noteOmissions(app: Application): void {
   }
 }
 
-function deployment({ store, inPlace, copies }: Application, nodes: ReadonlyMap<string, object>): Section[] {
+function deployment(
+  { store, inPlace, copies }: Application,
+  nodes: ReadonlyMap<string, object>,
+  onSites: SitePlacement | undefined,
+): Section[] {
   const namespaces = [...new Set(store.list().flatMap(({ metadata }) => metadata.namespace ?? []))].filter(
     (name) => !SYSTEM_NAMESPACES.includes(name),
   );
@@ -134,12 +142,33 @@ function deployment({ store, inPlace, copies }: Application, nodes: ReadonlyMap<
       text: "Assumed: the namespaces are created first.",
       steps: namespaces.map((name) => kubectl(undefined, sh`create namespace ${name}`)),
     },
-    {
-      text: "Apply the manifests. An object without a namespace goes into default.",
-      steps: [...applies, kubectl(undefined, "get pods -A -o wide")],
-    },
+    ...(onSites?.before ?? []),
+    { text: "Apply the manifests. An object without a namespace goes into default.", steps: applies },
+    ...(onSites?.after ?? []),
+    { text: "The pods run on these nodes.", steps: [kubectl(undefined, "get pods -A -o wide")] },
   ];
 }
+
+function clusterKeys(
+  app: Application,
+  onSites: SitePlacement | undefined,
+): NonNullable<Topology["kubernetes"]> {
+  const has = (kind: "Ingress" | "NetworkPolicy"): boolean => app.store.list(kind).length > 0;
+  return {
+    proxy: "iptables",
+    ...(onSites && CLUSTERS.k3s.keys(onSites.design).kubernetes),
+    ...addressRanges(app),
+    ...(has("Ingress") && { ingress: "traefik" }),
+    ...(has("NetworkPolicy") && { "network-policy": true }),
+  };
+}
+
+/** Lets another node run the commands of kubectl. */
+const typedOn = (server: string, sections: readonly Section[]): Section[] =>
+  sections.map(({ text, steps }) => ({
+    text,
+    steps: steps.map((step) => (step.machine === NODE ? { ...step, machine: server } : step)),
+  }));
 
 /** Returns null if the input has no manifests. Throws FileError if none of them can be used. */
 export function readManifests(input: Input): LabPlan | null {
@@ -151,7 +180,9 @@ export function readManifests(input: Input): LabPlan | null {
   }
   const hasPolicies = store.list("NetworkPolicy").length > 0;
   noteStandIns(app, hasPolicies);
-  const nodes = placeNodes(app);
+  const onSites = input.sites && placeOnSites(app, input.sites);
+  const nodes = onSites?.nodes ?? placeNodes(app);
+  const server = onSites?.design.manager.name ?? NODE;
   readBuilds(app, input.text === null ? input.path : dirname(input.path), input.readText);
   const calls = podCalls(app);
   const images = { ...declareImages(app), ...proxyStandIns(app) };
@@ -161,7 +192,7 @@ export function readManifests(input: Input): LabPlan | null {
   doubtCircularWaits(app);
   doubtPages(app);
   doubtCopies(app);
-  const { setup, requests, inside } = new Entrances(app);
+  const { setup, requests, inside, ports } = new Entrances(app, onSites);
   if (requests.length === 0 && (inside.length === 0 || hasPolicies))
     app.doubt(
       "skipped",
@@ -169,16 +200,13 @@ export function readManifests(input: Input): LabPlan | null {
       "add a request that must succeed",
     );
   const listed = calls.filter(({ pod }) => keepsRunning(pod));
-  const kubernetes = {
-    proxy: "iptables",
-    ...addressRanges(app),
-    ...(store.list("Ingress").length > 0 && ({ ingress: "traefik" } as const)),
-    ...(hasPolicies && { "network-policy": true }),
-  } as const;
   return {
-    network: lanNetwork("kubernetes", [...nodes.keys()]),
+    network: onSites
+      ? sitesNetwork(onSites.design, CLUSTERS.k3s, ports)
+      : lanNetwork("kubernetes", [...nodes.keys()]),
+    placed: onSites?.placed,
     settings: {
-      kubernetes,
+      kubernetes: clusterKeys(app, onSites),
       ...(Object.keys(images).length > 0 && { images }),
       calls: callsKey(listed, ({ pod }) => builtInImage(pod.spec.containers[0].image)),
     },
@@ -187,10 +215,10 @@ export function readManifests(input: Input): LabPlan | null {
     ownStatuses: [...app.built.values()].flatMap(({ proxy }) => proxy?.statuses ?? []),
     assumptions: [...assumptions],
     files: allowedFiles(new Map(copies.length > 0 ? [[COPY, copies.join("---\n")]] : [])),
-    setup: [...deployment(app, nodes), ...startupWait(app), ...setup],
+    setup: typedOn(server, [...deployment(app, nodes, onSites), ...startupWait(app), ...setup]),
     requests,
     backendsDiffer: hasPolicies || store.list("Service").some((one) => app.selectedBy(one).length > 1),
-    inside: [...inside, ...callSections(calls)],
+    inside: typedOn(server, [...inside, ...callSections(calls)]),
     doubts,
   };
 }

@@ -2,17 +2,25 @@
 
 import { restartHook } from "../../check/kubernetes/k3s-options.ts";
 import { untilPassed, WAIT_LIMIT_S } from "../../inspect/fix/shell-line.ts";
+import type { Topology } from "../../lab/file/topology.ts";
 import type { Port } from "../../repair/design/flows.ts";
 import { VPN_DEVICE } from "../../repair/shell/wg-quick.ts";
+import { distinct } from "../../util/group-by.ts";
 import { fileStep, type Part, type Step, unchecked } from "../plan.ts";
 import { INTERNET_MTU } from "./kinds.ts";
 import { type Layout, outsideAddress, type SiteNode } from "./layout.ts";
+import type { RoundTrip } from "./rtt.ts";
 import { pathMtuOf, tunnelMtuOf } from "./tunnel.ts";
 
 /** The sites, and how the user wants to connect them. */
 export interface Design extends Layout {
   /** WireGuard runs on the nodes, and IPsec on the gateways. */
   readonly connect: "direct" | "wireguard" | "ipsec";
+  /** The first is `manager`. */
+  readonly managers: readonly SiteNode[];
+  readonly roundTrips: readonly RoundTrip[];
+  /** The lab has the commands for real machines. One around an application declares its tunnel instead. */
+  readonly isRecipe: boolean;
 }
 
 export interface ClusterKind {
@@ -31,8 +39,11 @@ export interface ClusterKind {
   readonly followsNicMtu: boolean;
   /** Whether the pods of every node, the manager included, call the address that the manager advertises. */
   readonly podsCallManager: boolean;
-  /** The top-level keys of the front matter. */
-  keys(design: Design): string;
+  /** Returns those of some nodes that can be managers together. */
+  peersAmong(nodes: readonly SiteNode[], design: Pick<Design, "connect" | "isRecipe">): readonly SiteNode[];
+  /** The top-level keys of the front matter, and the comment above them. */
+  keys(design: Design): Pick<Topology, "profile" | "kubernetes">;
+  readonly keysComment: readonly string[];
   machineKey(node: SiteNode, design: Design): string;
   /** The lines that a node needs in the `[Interface]` of its tunnel. */
   tunnelHooks(node: SiteNode, design: Design): string[];
@@ -52,17 +63,17 @@ export function overlayOptions(design: Design): string[] {
 }
 
 function swarmSetUp(design: Design): Part[] {
-  const { nodes, manager, connect } = design;
+  const { nodes, manager, managers, connect } = design;
   const options = overlayOptions(design).join(" ");
   const advertised = (node: SiteNode) =>
     ({ direct: node.publicAddress ?? node.address, wireguard: node.tunnelAddress, ipsec: node.address })[
       connect
     ];
   const isLocal = (node: SiteNode) => connect !== "direct" || node.site === manager.site;
-  const join = (node: SiteNode): Step =>
+  const join = (node: SiteNode, token: string): Step =>
     unchecked(
       node.name,
-      `docker swarm join --token <token> --advertise-addr ${advertised(node)} \\\n    ${isLocal(node) ? advertised(manager) : outsideAddress(manager)}:2377`,
+      `docker swarm join --token ${token} --advertise-addr ${advertised(node)} \\\n    ${isLocal(node) ? advertised(manager) : outsideAddress(manager)}:2377`,
     );
   const waitFor = (test: string): string => `timeout ${WAIT_LIMIT_S} sh -c \\\n    '${untilPassed(test)}'`;
   const hasIngress = "docker network inspect ingress >/dev/null 2>&1";
@@ -75,13 +86,24 @@ function swarmSetUp(design: Design): Part[] {
       `docker network create -d overlay --ingress \\\n    ${options} ingress >/dev/null`,
     ].map((command) => unchecked(manager.name, command)),
   ];
+  const joins = (role: string, token: string, joining: readonly SiteNode[]): Step[] =>
+    joining.length === 0
+      ? []
+      : [
+          unchecked(manager.name, `docker swarm join-token -q ${role}`, token),
+          ...joining.map((node) => join(node, token)),
+        ];
   const blocks = [
     [unchecked(manager.name, `docker swarm init --advertise-addr ${advertised(manager)} >/dev/null`)],
     ...(options === "" ? [] : narrowing),
     "Join the other nodes with the manager's token:",
     [
-      unchecked(manager.name, "docker swarm join-token -q worker", "<token>"),
-      ...nodes.filter((node) => node !== manager).map(join),
+      ...joins("manager", "<mgr-token>", managers.slice(1)),
+      ...joins(
+        "worker",
+        "<token>",
+        nodes.filter((node) => !managers.includes(node)),
+      ),
     ],
   ];
   return [{ heading: "Create the swarm", blocks }];
@@ -108,23 +130,27 @@ spec:
 
 const K3S_DIRECTORY = "/etc/rancher/k3s";
 
-const k3sUnit = (node: SiteNode, manager: SiteNode): string => (node === manager ? "k3s" : "k3s-agent");
+const k3sUnit = (node: SiteNode, { managers }: Design): string =>
+  managers.includes(node) ? "k3s" : "k3s-agent";
 
 const K3S_INSTALLATION = `curl -sfL https://get.k3s.io | sh -s - server
 cat /var/lib/rancher/k3s/server/node-token
 curl -sfL https://get.k3s.io | K3S_TOKEN=TOKEN sh -s - agent`;
 
-function k3sSetUp({ nodes, manager, connect }: Design): Part[] {
+function k3sSetUp(design: Design): Part[] {
+  const { nodes, manager, managers, connect, isRecipe } = design;
   const heading = "Set up k3s";
+  if (!isRecipe) return [];
   if (connect !== "wireguard") return [{ heading, blocks: ["The agents join when the lab starts."] }];
-  const ordered = [manager, ...nodes.filter((node) => node !== manager)];
+  const ordered = distinct([...managers, ...nodes]);
+  const hasEtcd = managers.length > 1;
   const configs = ordered.map((node) => {
     const options = [
       `flannel-iface: ${VPN_DEVICE}`,
       `node-ip: ${node.tunnelAddress}`,
-      node === manager
-        ? `advertise-address: ${manager.tunnelAddress}`
-        : `server: https://${manager.tunnelAddress}:6443`,
+      ...(managers.includes(node) ? [`advertise-address: ${node.tunnelAddress}`] : []),
+      ...(node === manager ? [] : [`server: https://${manager.tunnelAddress}:6443`]),
+      ...(node === manager && hasEtcd ? ["cluster-init: true"] : []),
     ];
     return [
       unchecked(node.name, `mkdir -p ${K3S_DIRECTORY}`),
@@ -134,11 +160,11 @@ function k3sSetUp({ nodes, manager, connect }: Design): Part[] {
   const blocks = [
     "These options make k3s and flannel use the tunnel:",
     ...configs,
-    "On real machines, now install k3s. The second command prints the token, and the third is for each agent. These three were not run on real k3s.",
+    `On real machines, now install k3s. The second command prints the token, and the third is for each agent${hasEtcd ? ", and with `server` in place of `agent` for the other servers" : ""}. These three were not run on real k3s.`,
     { info: "text", text: K3S_INSTALLATION },
     "In the lab, k3s runs from the start, so restarts take their place:",
     [
-      ...ordered.map((node) => unchecked(node.name, `systemctl restart ${k3sUnit(node, manager)}`)),
+      ...ordered.map((node) => unchecked(node.name, `systemctl restart ${k3sUnit(node, design)}`)),
       unchecked(manager.name, "kubectl -n kube-system rollout restart deployment/coredns"),
       unchecked("lab", "wait 30s"),
     ],
@@ -157,7 +183,10 @@ export const CLUSTERS = {
     privatePorts: [tcp(2377), tcp(7946), udp(7946), udp(4789)],
     followsNicMtu: false,
     podsCallManager: false,
-    keys: () => "profile: docker-29",
+    peersAmong: (nodes, { connect }) =>
+      nodes.filter(({ publicAddress }) => connect !== "direct" || publicAddress !== null),
+    keys: () => ({ profile: "docker-29" }),
+    keysComment: [],
     machineKey: () => "docker: true",
     tunnelHooks: () => [],
     setUp: swarmSetUp,
@@ -177,20 +206,33 @@ export const CLUSTERS = {
     privatePorts: [udp(8472)],
     followsNicMtu: true,
     podsCallManager: true,
-    keys: ({ manager }) => `# A node's public-ip stands for --node-external-ip with --flannel-external-ip,
-# and its interface for --flannel-iface.
-kubernetes:
-  control-plane: ${manager.name}
-  flannel: vxlan
-  pods: 10.42.0.0/16
-  services: 10.43.0.0/16`,
-    machineKey({ publicAddress, address }, { connect }) {
+    peersAmong(nodes, { connect, isRecipe }) {
+      const bare = nodes.filter(({ site }) => site.preset === null);
+      // etcd calls its peers at their own addresses, which NAT hides.
+      if (connect === "direct") return bare;
+      // A lab starts k3s before its first command, and servers that meet then could never move into the tunnel.
+      return connect === "wireguard" && isRecipe ? nodes.filter((node) => bare.indexOf(node) < 1) : nodes;
+    },
+    keys: ({ managers }) => ({
+      kubernetes: {
+        "control-plane": managers.length === 1 ? managers[0].name : managers.map(({ name }) => name),
+        flannel: "vxlan",
+        pods: "10.42.0.0/16",
+        services: "10.43.0.0/16",
+      },
+    }),
+    keysComment: [
+      "# A node's public-ip stands for --node-external-ip with --flannel-external-ip,",
+      "# and its interface for --flannel-iface.",
+    ],
+    machineKey({ publicAddress, address }, { connect, isRecipe }) {
+      if (connect === "wireguard" && !isRecipe) return `kubernetes: { interface: ${VPN_DEVICE} }`;
       if (connect !== "direct") return "kubernetes: true";
       return `kubernetes: ${(publicAddress ?? address) === address ? "true" : `{ public-ip: ${publicAddress} }`}`;
     },
-    tunnelHooks: (node, { manager }) => [
+    tunnelHooks: (node, design) => [
       "# Linux deletes flannel.1 with the tunnel, so restart k3s if it runs.",
-      restartHook(k3sUnit(node, manager)),
+      restartHook(k3sUnit(node, design)),
     ],
     setUp: k3sSetUp,
     service: (manager) => ({

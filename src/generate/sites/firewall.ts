@@ -7,23 +7,26 @@ import { onlyFrom, onlyInside } from "../../repair/design/host-rules.ts";
 import { afterTunnels, bootLines, scriptPath, unitPath, unitSections } from "../../repair/shell/lasting.ts";
 import { VPN_DEVICE } from "../../repair/shell/wg-quick.ts";
 import { BOOT_NAME } from "../../repair/trial/typed-lines.ts";
-import { fileStep, type Part, unchecked } from "../plan.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { type Block, fileStep, type Part, unchecked } from "../plan.ts";
 import type { ClusterKind, Design } from "./clusters.ts";
 import { hasDynamicAddress } from "./kinds.ts";
 import { outsideAddress, type Site, type SiteNode } from "./layout.ts";
 import { WIREGUARD_PORT } from "./tunnel.ts";
 
+const BOOT_SCRIPT = "/etc/rc.local";
+
 /** Returns the cluster's ports on a node that the other sites call. */
-export function portsOf(node: SiteNode, { connect, manager }: Design, cluster: ClusterKind): Port[] {
+export function portsOf(node: SiteNode, { connect, managers }: Design, cluster: ClusterKind): Port[] {
   if (connect === "wireguard") return [{ protocol: "udp", port: WIREGUARD_PORT }];
-  return [...(node === manager ? [cluster.managerPort] : []), ...cluster.nodePorts];
+  return [...(managers.includes(node) ? [cluster.managerPort] : []), ...cluster.nodePorts];
 }
 
 /** Reports whether a site calls its own public addresses. Behind a gateway, that needs hairpin NAT. */
-export function callsItself(site: Site, { connect, manager }: Design, cluster: ClusterKind): boolean {
+export function callsItself(site: Site, { connect, managers }: Design, cluster: ClusterKind): boolean {
   const hasPeers = site.nodes.length > 1;
   if (site.preset === null) return hasPeers;
-  return connect === "direct" && (hasPeers || (cluster.podsCallManager && site === manager.site));
+  return connect === "direct" && (hasPeers || (cluster.podsCallManager && managers.includes(site.nodes[0])));
 }
 
 /** Returns the int32 addresses from which a site gets the calls of the cluster. */
@@ -62,8 +65,8 @@ function ruleLines(rule: string): string[] {
   return continuedLines(start, phrases, "    ").split("\n");
 }
 
-/** Returns the part that installs the nodes' rules; none if no node needs any. */
-export function firewallParts(design: Design, cluster: ClusterKind): Part[] {
+/** Returns the steps with which real machines get their rules. */
+function unitBlocks(design: Design, cluster: ClusterKind): Block[] {
   const tunnels = design.connect === "wireguard" ? [VPN_DEVICE] : [];
   // With -e, a rule that iptables rejects fails the unit, and the reader sees that.
   const unit = unitSections(afterTunnels(tunnels), `/bin/sh -e ${scriptPath(BOOT_NAME)}`).flatMap(
@@ -79,8 +82,32 @@ export function firewallParts(design: Design, cluster: ClusterKind): Part[] {
     return rules.length === 0 ? [] : [steps];
   });
   const order = tunnels.length === 0 ? "" : ` The unit also makes ${cluster.program} start after the tunnel.`;
-  const text = `VXLAN has no authentication, so only the nodes may reach it. A script holds the rules of a node, and a unit runs it now and at each boot.${order}`;
-  return blocks.length === 0
+  const text = `A script holds the rules of a node, and a unit runs it now and at each boot.${order}`;
+  return blocks.length === 0 ? [] : [text, ...blocks];
+}
+
+/** Returns the same rules in the fewest lines. A declared tunnel is up before the cluster, so it needs no unit. */
+function scriptBlocks(design: Design, cluster: ClusterKind): Block[] {
+  const guarded = design.nodes
+    .map((node) => ({ name: node.name, lines: rulesOf(node, design, cluster).flatMap(ruleLines) }))
+    .filter(({ lines }) => lines.length > 0);
+  const blocks = groupBy(guarded, ({ lines }) => lines.join()).flatMap((group, i) => {
+    const file = `lab-firewall${i === 0 ? "" : i + 1}.sh`;
+    return [
+      { info: `sh ${file}`, text: ["#!/bin/sh -e", ...group[0].lines].join("\n") },
+      group.map(({ name }) =>
+        unchecked(name, `cp ${file} ${BOOT_SCRIPT} && chmod +x ${BOOT_SCRIPT} && ${BOOT_SCRIPT}`),
+      ),
+    ];
+  });
+  return blocks.length === 0 ? [] : ["These rules apply now and at each boot.", ...blocks];
+}
+
+/** Returns the part that installs the nodes' rules; none if no node needs any. */
+export function firewallParts(design: Design, cluster: ClusterKind): Part[] {
+  const [text, ...blocks] = (design.isRecipe ? unitBlocks : scriptBlocks)(design, cluster);
+  const reason = `VXLAN has no authentication, so only the nodes may reach it. ${text}`;
+  return text === undefined
     ? []
-    : [{ heading: "Close the cluster's ports to other hosts", blocks: [text, ...blocks] }];
+    : [{ heading: "Close the cluster's ports to other hosts", blocks: [reason, ...blocks] }];
 }

@@ -2,10 +2,8 @@
 
 import { NAT_T_PORT } from "../../engine/xfrm/udp-encap.ts";
 import { UsageError } from "../../util/errors.ts";
-import type { Layout, Site } from "./layout.ts";
+import { gatewayName, type Layout, type Site } from "./layout.ts";
 import { tunnelMtuOf } from "./tunnel.ts";
-
-export const gatewayName = ({ letter }: Site): string => `gw-${letter}`;
 
 /** Returns the key `tunnels` of the front matter. Throws UsageError if the sites cannot have such a VPN. */
 export function gatewayTunnelLines(layout: Layout): string[] {

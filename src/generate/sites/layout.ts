@@ -2,6 +2,7 @@
 
 import { MAX_SITE_NODES, MAX_SITES, siteLetter } from "../../repair/plan/fresh-start.ts";
 import { UsageError } from "../../util/errors.ts";
+import { distinct } from "../../util/group-by.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import { GATEWAYS, type Gateway } from "./kinds.ts";
 
@@ -40,9 +41,30 @@ export interface Layout {
   readonly manager: SiteNode;
 }
 
+export const gatewayName = ({ letter }: Site): string => `gw-${letter}`;
+
+/** A quorum of fewer managers survives the loss of no site. */
+export const MIN_QUORUM_SITES = 3;
+
+/** Returns the nodes that the client calls. With few sites, the loss of the manager ends the cluster anyway. */
+export function entrancesOf({ sites, manager }: Layout): SiteNode[] {
+  const others = sites.length < MIN_QUORUM_SITES ? [] : sites.map(({ nodes }) => nodes[0]);
+  return distinct([manager, ...others.filter(({ publicAddress }) => publicAddress !== null)]);
+}
+
 /** The address at which another site tries to reach a node, and from which it sees the node's packets. */
 export const outsideAddress = ({ publicAddress, site }: SiteNode): string =>
   publicAddress ?? site.sharedAddress;
+
+/**
+ * Returns the filter that turns node names into the addresses that the client can call; null if it can call none of the
+ * `allowed` nodes. A parameter may move a workload, so the filter knows the others too.
+ */
+export function publicFilter({ nodes }: Layout, allowed: readonly string[] | undefined): string | null {
+  const callable = nodes.filter(({ publicAddress }) => publicAddress !== null);
+  if (!callable.some(({ name }) => allowed?.includes(name) ?? true)) return null;
+  return ` | sed -n '${callable.map(({ name, publicAddress }) => `s/^${name}$/${publicAddress}/p`).join("; ")}'`;
+}
 
 function parseSite(text: string): Gateway & { kind: string; count: number } {
   const [kind, digits = "1"] = text.split(/:(.*)/s);

@@ -13,9 +13,12 @@ import {
   PING_HEADER_BYTES,
   peerSettings,
   VPN_DEVICE,
+  VPN_PREFIX_LEN,
   type Vpn,
   vpnFiles,
 } from "../../repair/shell/wg-quick.ts";
+import { distinct } from "../../util/group-by.ts";
+import { COLUMNS } from "../../util/wrap.ts";
 import { fileStep, type Part, type Step, unchecked } from "../plan.ts";
 import { hasDynamicAddress, INTERNET_MTU } from "./kinds.ts";
 import { type Layout, outsideAddress, type SiteNode } from "./layout.ts";
@@ -29,17 +32,26 @@ export const pathMtuOf = ({ sites }: Layout): number =>
 
 export const tunnelMtuOf = (layout: Layout): number => pathMtuOf(layout) - WIREGUARD_OVERHEAD;
 
+/** A session follows its caller to a new address, but an endpoint in a file does not. */
+const costOf = ({ site }: SiteNode): number =>
+  site.callable === "all" ? 1 : hasDynamicAddress(site) ? 3 : 2;
+
+/** If no site admits anything, the peers still call the manager, and `check` says what is missing. */
+const isCallable = (node: SiteNode, manager: SiteNode): boolean =>
+  node.publicAddress !== null || node === manager;
+
+/** Returns the nodes that other sites call, the most reliable first. */
+const calleesOf = ({ nodes, manager }: Layout): SiteNode[] =>
+  nodes.filter((node) => isCallable(node, manager)).sort((a, b) => costOf(a) - costOf(b));
+
 function endpointOf(from: SiteNode, to: SiteNode, manager: SiteNode): Endpoint | null {
   if (from.site === to.site) return { address: parseIp4(to.address)!, cost: 0 };
-  // If no site admits anything, the peers still call the manager, and `check` says what is missing.
-  if (to.publicAddress === null && to !== manager) return null;
-  // A session follows its caller to a new address, but an endpoint in a file does not.
-  const cost = to.site.callable === "all" ? 1 : hasDynamicAddress(to.site) ? 3 : 2;
-  return { address: parseIp4(outsideAddress(to))!, cost };
+  return isCallable(to, manager) ? { address: parseIp4(outsideAddress(to))!, cost: costOf(to) } : null;
 }
 
 /** Too many sessions for a lab become a star around the manager. */
-function vpnOf({ nodes, manager }: Layout): Vpn {
+function vpnOf(layout: Layout): Vpn & { readonly isStar: boolean } {
+  const { nodes, manager } = layout;
   const peers = nodes.map(({ name, tunnelAddress }) => ({
     name,
     address: parseIp4(tunnelAddress)!,
@@ -51,7 +63,35 @@ function vpnOf({ nodes, manager }: Layout): Vpn {
       isCalled(nodes[j]) ? endpointOf(nodes[i], nodes[j], manager) : null,
     )!;
   const mesh = among(() => true);
-  return mesh.calls.length <= MAX_TUNNEL_LINKS ? mesh : among((node) => node === manager);
+  if (mesh.calls.length > MAX_TUNNEL_LINKS) return { ...among((node) => node === manager), isStar: true };
+  return { ...mesh, hub: mesh.hub && calleesOf(layout)[0].name, isStar: false };
+}
+
+/** Returns the key `tunnels` that has the sessions and endpoints of {@link tunnelParts}. */
+export function declaredTunnelLines(layout: Layout): string[] {
+  const { isStar } = vpnOf(layout);
+  const callees = isStar ? [layout.manager] : calleesOf(layout);
+  const mapLine = (key: string, nodes: readonly SiteNode[], value: (node: SiteNode) => string): string[] => {
+    const entries = nodes.map((node) => `${node.name}: ${value(node)}`);
+    const line = `    ${key}: { ${entries.join(", ")} }`;
+    return line.length <= COLUMNS ? [line] : [`    ${key}:`, ...entries.map((entry) => `      ${entry}`)];
+  };
+  return [
+    "",
+    "# Each peer calls those before it that it can reach.",
+    "tunnels:",
+    `  ${VPN_DEVICE}:`,
+    "    type: wireguard",
+    `    mtu: ${tunnelMtuOf(layout)}`,
+    ...(isStar ? [] : [`    port: ${WIREGUARD_PORT}`]),
+    "    one-way: true",
+    ...mapLine(
+      "peers",
+      distinct([...callees, ...layout.nodes]),
+      (node) => `${node.tunnelAddress}/${VPN_PREFIX_LEN}`,
+    ),
+    ...mapLine("endpoints", callees, (node) => `"${outsideAddress(node)}:${WIREGUARD_PORT}"`),
+  ];
 }
 
 /** Without the first command, a missing package would leave an empty key that blocks the next try. */

@@ -36,8 +36,10 @@ export function addDeployment(draft: Draft, files: readonly string[], exports: s
   if (sites === undefined) setup.push(lanSwarm(draft));
   add(
     "The nodes are assumed to have these labels. Edit them to move the services that they select.",
-    placement.nodes.flatMap((node) =>
-      node.labels.map((label) => sh`docker node update --label-add ${label} ${node.name}`),
+    placement.nodes.flatMap(({ name, labels }) =>
+      labels.length === 0
+        ? []
+        : sh`docker node update ${labels.flatMap((label) => ["--label-add", label])} ${name}`,
     ),
   );
   const external = (kind: "networks" | "secrets" | "configs") => [
@@ -64,17 +66,20 @@ export function addDeployment(draft: Draft, files: readonly string[], exports: s
     placement.dropped.map(([service, text]) => update(service, ["--constraint-rm", text])),
   );
   add(
-    "These services are assumed to run on these nodes. Edit the lines to move them.",
-    [...(placement.moves ?? [])].flatMap(([service, options]) =>
+    "These options fit the services to the lab's nodes.",
+    [...(placement.onSites?.updates ?? [])].flatMap(([service, options]) =>
       options.length > 0 ? update(service, options) : [],
     ),
   );
+  if (placement.onSites !== undefined) setup.push(placement.onSites.moving);
   replaced.push(...placement.dropped.map(droppedConstraint));
-  for (const [service] of [...(placement.placed ?? [])].filter(([, hosts]) => hosts.length === 0))
+  for (const [service] of [...(placement.onSites?.placed ?? [])].filter(
+    ([, place]) => place.nodes.length === 0,
+  ))
     doubts.push({
       kind: "guessed",
       what: `no node has all that the constraints of ${service} ask for`,
-      remedy: "correct the nodes' labels under Set-up",
+      remedy: "give it a site or a node under `parameters`",
       mayCauseFailures: true,
     });
 }

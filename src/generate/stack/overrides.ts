@@ -124,6 +124,12 @@ function rewritesOf(
   return rewrites;
 }
 
+/** Returns the constraints that the overrides add to a service. They depend on nothing but the service. */
+export const addedConstraints = (service: Service): string[] =>
+  rewritesOf(service, false, false, false).flatMap(({ deploy }) =>
+    textsOf(dictOf(deploy?.placement).constraints),
+  );
+
 function keysOf(rewrites: readonly Rewrite[]): Record<string, unknown> {
   const deploy = rewrites.flatMap((one) => Object.entries(one.deploy ?? {}));
   return {

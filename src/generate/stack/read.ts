@@ -150,17 +150,18 @@ function addStartup(draft: Draft): void {
 }
 
 function planStack(input: Input, stack: Stack): LabPlan {
-  const { sites } = input;
-  const placement = sites ? placeOnSites(stack.services, sites) : place(stack.services);
+  const name = stackName(stack);
+  const placement = input.sites ? placeOnSites(stack.services, input.sites, name) : place(stack.services);
+  const sites = placement.onSites?.design;
   const assumptions = [
     "Only nginx, HAProxy and Traefik follow their configuration. Other programs, including databases, answer HTTP and echo UDP on their usual ports or on those under images.",
   ];
   const draft: Draft = {
     stack,
-    name: stackName(stack),
+    name,
     sites,
     placement,
-    nodes: placement.nodes.map(({ name }) => name),
+    nodes: placement.nodes.map((node) => node.name),
     assumptions,
     warnings: [...stack.warnings],
     unlinked: [],
@@ -194,9 +195,9 @@ function planStack(input: Input, stack: Stack): LabPlan {
     network: sites
       ? sitesNetwork(sites, CLUSTERS.swarm, publishedPorts(services))
       : lanNetwork("docker", draft.nodes),
-    placed: placement.placed,
+    placed: placement.onSites?.placed,
     settings: {
-      ...(sites === undefined && { profile: "docker-29" }),
+      profile: "docker-29",
       images,
       calls: [...callsKey(calls, ({ caller }) => caller.image), ...callsKey(draft.unlinked, () => null)],
     },

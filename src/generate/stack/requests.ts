@@ -5,7 +5,7 @@ import { dictOf, labelsOf } from "../../userland/docker/stack/normalise.ts";
 import type { Dynamic } from "../../userland/servers/traefik/dynamic.ts";
 import { at } from "../../userland/servers/traefik/tree.ts";
 import { type Request, sh } from "../plan.ts";
-import { outsideAddress } from "../sites/layout.ts";
+import { outsideAddress, publicFilter } from "../sites/layout.ts";
 import { configRoutes } from "./config-routes.ts";
 import type { Service } from "./load.ts";
 import type { Draft } from "./read.ts";
@@ -76,12 +76,7 @@ function backendCheck(backend: string | undefined, { stack, name, nodes }: Draft
 /** Returns the filter that turns the names of a service's nodes into the addresses that the client can call; null if it can call none. */
 function publicNodes({ name }: Service, { sites, placement }: Draft): string | null {
   if (sites === undefined) return "";
-  const script = sites.nodes
-    .filter(
-      (node) => node.publicAddress !== null && (placement.placed!.get(name)?.includes(node.name) ?? true),
-    )
-    .map((node) => `s/^${node.name}$/${node.publicAddress}/p`);
-  return script.length === 0 ? null : sh` | sed -n ${script.join("; ")}`;
+  return publicFilter(sites, placement.onSites!.placed.get(name)?.nodes);
 }
 
 export function requestsTo(service: Service, dynamic: Dynamic, draft: Draft): Request[] {

@@ -4,7 +4,7 @@ import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { COLUMNS } from "../../util/wrap.ts";
 
 const ORIGIN = "# Written by meshwire new with:";
-const OPTION = /--(?:site|cluster) [\w:-]+/g;
+const OPTION = /--(?:site|cluster|rtt) [\w:=.-]+/g;
 
 /** The limits of `new --site`, whose gateways and nodes share one /24. */
 export const MAX_SITES = 9;
@@ -18,10 +18,14 @@ export const siteOptions = (sites: readonly string[], cluster: string): string[]
   ...(cluster === "swarm" ? [] : [`--cluster ${cluster}`]),
 ];
 
-/** Returns the comment of the front matter that records the values of `--site` and `--cluster`. */
-export function originLines(sites: readonly string[], cluster: string): string[] {
+/** Returns the comment of the front matter that records the values of `--site`, `--cluster` and `--rtt`. */
+export function originLines(
+  sites: readonly string[],
+  cluster: string,
+  rtt: readonly string[] = [],
+): string[] {
   const lines = [ORIGIN];
-  for (const option of siteOptions(sites, cluster))
+  for (const option of [...siteOptions(sites, cluster), ...rtt.map((pair) => `--rtt ${pair}`)])
     lines.push(lines.at(-1)!.length + option.length < COLUMNS ? `${lines.pop()} ${option}` : `#   ${option}`);
   return lines;
 }

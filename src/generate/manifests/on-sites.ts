@@ -1,0 +1,108 @@
+/** Fits the node selectors of manifests to the nodes of the sites, and lets the lab's parameters move the workloads. */
+
+import { labName } from "../../kube/api/kinds.ts";
+import { hostPortsOf } from "../../kube/api/pod.ts";
+import type { Workload } from "../../kube/api/schema.ts";
+import type { Constraint } from "../../swarm/manager/scheduler/constraint.ts";
+import { moveFunction } from "../moves.ts";
+import { type Place, type Section, sh } from "../plan.ts";
+import type { Design } from "../sites/clusters.ts";
+import { type Demand, guessLabels, HOSTNAME, LABEL, ROLE } from "../sites/labels.ts";
+import { type Application, type Template, titleOf } from "./application.ts";
+import { HOSTNAME_LABEL, type Nodes } from "./cluster.ts";
+import { kubectl } from "./entrances.ts";
+
+const ZONE_LABEL = "topology.kubernetes.io/zone";
+/** All nodes of a cluster usually have the same value. */
+const isPlatform = (label: string): boolean => /^(?:beta\.)?kubernetes\.io\/(?:os|arch)$/.test(label);
+const SERVER_LABEL = /^node-role\.kubernetes\.io\/(?:control-plane|master|etcd)$/;
+
+export interface SitePlacement {
+  readonly design: Design;
+  readonly nodes: Nodes;
+  readonly placed: ReadonlyMap<string, Place>;
+  /** The commands before and after `kubectl apply`. */
+  readonly before: readonly Section[];
+  readonly after: readonly Section[];
+}
+
+function demandOf({ owner, spec }: Template): Demand {
+  const equal = (key: string, wanted: string): Constraint => ({ key, wanted, isEqual: true });
+  const selected = Object.entries(spec.nodeSelector ?? {}).filter(([label]) => !isPlatform(label));
+  const needs = [
+    ...selected.map(([label, value]) => equal(label === HOSTNAME_LABEL ? HOSTNAME : LABEL + label, value)),
+    ...(spec.nodeName ? [equal(HOSTNAME, spec.nodeName)] : []),
+  ];
+  const isOnePerNode = hostPortsOf(spec).length > 0 && needs.every(({ key }) => key !== HOSTNAME);
+  return {
+    name: labName(owner),
+    needs,
+    wishes: selected.some(([label]) => SERVER_LABEL.test(label)) ? [equal(ROLE, "manager")] : [],
+    nodes: isOnePerNode ? ((owner as Workload).spec.replicas ?? 1) : 1,
+    spreads: [],
+  };
+}
+
+function movingSection(workloads: readonly Template[], design: Design, letterLabel: string): Section {
+  const field = `.metadata.labels.${HOSTNAME_LABEL.replace(".", "\\.")}`;
+  const patch = `{"spec":{"template":{"spec":{"nodeName":"","nodeSelector":'$1'}}}}`;
+  const definition = moveFunction(
+    design,
+    `key=${letterLabel}`,
+    `key=${HOSTNAME_LABEL}; \\\n    to=$(kubectl get node "$to" -o jsonpath='{${field}}') || return`,
+    `select_nodes null "$@" && \\\n    select_nodes "{\\"$key\\":\\"$to\\"}" "$@"`,
+  );
+  const { machine } = kubectl(undefined, "");
+  return {
+    text: "A parameter other than auto replaces the node selector of its workload.",
+    steps: [
+      { machine, command: `select_nodes() { kubectl patch "\${@:2}" --type merge \\\n    -p '${patch}'; }` },
+      { machine, command: definition },
+      ...workloads.map(({ owner }) => ({
+        machine,
+        command: sh`move -n ${owner.metadata.namespace!} ${owner.kind.toLowerCase()} ${owner.metadata.name}`,
+        moves: labName(owner),
+      })),
+    ],
+  };
+}
+
+/** Throws FileError if the sites have too few nodes. */
+export function placeOnSites(app: Application, sites: Design): SitePlacement {
+  const labels = guessLabels(sites, app.templates.map(demandOf), ZONE_LABEL);
+  const { design } = labels;
+  const names = design.nodes.map(({ name }) => name);
+  const platform = app.templates
+    .flatMap(({ spec }) => Object.entries(spec.nodeSelector ?? {}))
+    .filter(([label]) => isPlatform(label));
+  const nodes: Nodes = new Map(
+    design.nodes.map((node) => {
+      const hostname = labels.hostnameOf(node);
+      const renamed = hostname === node.name ? [] : [[HOSTNAME_LABEL, hostname]];
+      return [node.name, Object.fromEntries([...labels.labelsOf(node), ...platform, ...renamed])];
+    }),
+  );
+  for (const template of app.templates) {
+    const { nodeName } = template.spec;
+    if (labels.nodesOf(demandOf(template)).length === 0 || (nodeName && !names.includes(nodeName)))
+      app.doubts.push({
+        kind: "guessed",
+        what: `no node has the name or all labels that ${titleOf(template.owner)} asks for`,
+        remedy: "give it a site or a node under `parameters`",
+        mayCauseFailures: true,
+      });
+  }
+  // The scheduling of a single pod cannot change.
+  const workloads = app.templates.filter(({ owner }) => owner.kind !== "Pod");
+  const onAll = (verb: string) => [kubectl(undefined, sh`${verb} ${names}`)];
+  return {
+    design,
+    nodes,
+    placed: new Map(workloads.map(demandOf).map((demand) => [demand.name, labels.placeOf(demand)])),
+    before: [{ text: "A volume stays on its first node, so no pod starts yet.", steps: onAll("cordon") }],
+    after: [
+      movingSection(workloads, design, labels.letterLabel),
+      { text: "Start the pods.", steps: onAll("uncordon") },
+    ],
+  };
+}
