@@ -1,6 +1,7 @@
 /** `meshwire`: labs with Docker Swarm and a shell on each machine, and the packet API of `meshwire/engine`. */
 
 export * from "./engine/index.ts";
+export type { RequestData, SpanData } from "./host/spans.ts";
 export type * from "./inspect/reach/types.ts";
 export type { Cause, CauseCode, FixCommand } from "./inspect/types.ts";
 export type { CommandResult } from "./lab/file/command-result.ts";

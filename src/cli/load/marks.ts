@@ -33,6 +33,12 @@ export function filterText(path: string, failed: number, framed: number): string
   return `This display filter finds the failed requests in\n${path}:\n  ${FAILED_FILTER}\n${framed < failed ? `${wrap(rest)}\n` : ""}`;
 }
 
+/** Names the files of the median and the slowest request. The paths are words for a shell. */
+export const requestFilesText = (paths: readonly string[]): string =>
+  paths.length === 0
+    ? ""
+    : `The frames of the median and of the slowest request are in:\n${paths.map((path) => `  ${path}\n`).join("")}`;
+
 export class LoadMarks {
   private readonly plan: LoadPlan;
   private readonly failed: Failed[] = [];

@@ -57,10 +57,11 @@ function expiredFault(failure: Failure, machine: string, record: GatewayRecord):
   const idleS = Math.ceil(timeoutS + (timer.endedAgoNs ?? 0) / SEC);
   const longerS = timeoutFor(gatewayOn(failure.lab, machine)!, timer.key, idleS);
   const message = `${start}. Its setting \`${timer.key}\` is the timeout. Keepalives at intervals below ${timeoutS} s keep a mapping`;
-  return fault("nat-expired", objectAt(machine, "gateway", timer.key), message, [
+  const found = fault("nat-expired", objectAt(machine, "gateway", timer.key), message, [
     ...(longerS === null ? [] : gatewaySetting(failure.lab, machine, timer.key, `${longerS}s`)),
     ...keepalives(failure, timeoutS),
   ]);
+  return { ...found, idleLimitSec: timeoutS };
 }
 
 function limitText({ outside }: NatGateway, { key }: GatewayRecord): string {

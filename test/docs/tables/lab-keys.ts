@@ -22,11 +22,7 @@ const TOP: Descriptions = {
   kubernetes: ["map", "None", "The settings of the [Kubernetes cluster](kubernetes.md#the-lab-file)."],
   pins: ["map", "None", "[Overrides](#pins) for random outcomes."],
   prompt: ["machine name", "None", "The machine for commands whose prompt names none."],
-  calls: [
-    "list",
-    "For `check`, those of the running workloads",
-    "The [declared calls](inputs.md#declared-calls) that `check` and `load` make.",
-  ],
+  calls: ["list", "For `check`, those of the running workloads", "The [calls](#calls) between services."],
   replaced: ["list", "None", "Parts of the real system that the lab replaces."],
   undecided: ["list", "None", "Missing inputs, which prevent a pass."],
   "assume-harmless": [
@@ -164,11 +160,35 @@ const IMAGE: Descriptions = {
   variables: ["map", "None", "The values that replace `$NAME` in those files, as with `envsubst`."],
 };
 
+const CALL: Descriptions = {
+  from: ["name", "Required", "A service, or `WORKLOAD[.NAMESPACE]`."],
+  to: ["`HOST[:PORT[/udp]]`", "Required", "The server."],
+  origin: ["text", "None", "The [setting](inputs.md#declared-calls) that declares it."],
+  optional: ["boolean", "`false`", "Only `check` makes it, and a failure is a warning."],
+  times: ["0 to 1,000", "1", "The round trips of each request, one after another."],
+  size: ["size", "0", "The body of each response, up to `100MB`."],
+  sent: ["size", "0", "The same for each request."],
+  "keep-alive": ["boolean", "`true`", "With `false`, each request resolves the name and connects."],
+  pool: [
+    "1 to 1,000",
+    "Unlimited",
+    "The connections of each task, used in turn. A request holds one for all its `times`, and others wait.",
+  ],
+  timeout: ["duration", "`300s`", "The limit of one exchange, with its wait, lookup and handshake."],
+  retries: ["0 to 10", "0", "The failed exchanges that a request repeats at once, on another connection."],
+  "tcp-keepalive": [
+    "duration or boolean",
+    "`false`",
+    "The idle time before keepalives, or `true` for the container's sysctl.",
+  ],
+};
+
 const SECTIONS: Readonly<Record<string, readonly [readonly string[], Descriptions]>> = {
   top: [KNOWN_KEYS[""], TOP],
   segment: [KNOWN_KEYS["segments/*"], SEGMENT],
   machine: [MACHINE_KEYS, MACHINE],
   tunnel: [KNOWN_KEYS["tunnels/*"], TUNNEL],
+  call: [KNOWN_KEYS["calls/*"], CALL],
   image: [KNOWN_KEYS["images/*"], IMAGE],
 };
 

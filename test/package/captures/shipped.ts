@@ -1,6 +1,9 @@
 /** Runs the labs in `captures/` and lists their capture files, which are named `LAB-CAPTURE.pcapng`. */
 
-import { readdirSync, readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdtempDisposableSync, readdirSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { compileFilter } from "../../../src/analysis/filter/filter.ts";
 import { viewOf } from "../../../src/engine/packet/decode.ts";
 import { PcapWriter } from "../../../src/engine/pcap/pcap.ts";
@@ -69,6 +72,20 @@ export function runShipped(labName: string, seed: number | null = null, recordRu
   return run;
 }
 
+/** The median request of a load on the shop. */
+export const REQUEST_FILE = "shop-request.pcapng";
+
+function medianRequest(): Uint8Array {
+  const { path, remove } = mkdtempDisposableSync(join(tmpdir(), "meshwire-"));
+  const load = "load captures/shop.md http://west1/ --from client --duration 1s --captures".split(" ");
+  try {
+    execFileSync(process.execPath, ["src/cli/bin.js", ...load, path], { cwd: new URL("..", CAPTURES_DIR) });
+    return readFileSync(join(path, "load", "median.pcapng"));
+  } finally {
+    remove();
+  }
+}
+
 /** Returns the captures of a run by file name. */
 export function capturesOf(labName: string, run: LabFileRun): Map<string, Uint8Array> {
   const files = new Map<string, Uint8Array>();
@@ -78,5 +95,6 @@ export function capturesOf(labName: string, run: LabFileRun): Map<string, Uint8A
     if (WITH_PATH.includes(name)) files.set(`${name}-path.pcapng`, capture.pathPcapng());
     if (CLASSIC.has(name)) files.set(`${name}.pcap`, capture.pcap(CLASSIC.get(name)!));
   }
+  if (labName === "shop") files.set(REQUEST_FILE, medianRequest());
   return files;
 }

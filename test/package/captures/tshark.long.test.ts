@@ -8,7 +8,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { tempDirectory } from "../../cli/program.ts";
 import { pcapText } from "../../support/pcap-text.ts";
 import { requires } from "../../support/requires.ts";
-import { CAPTURES_DIR, LABS, runShipped, shippedFiles } from "./shipped.ts";
+import { CAPTURES_DIR, LABS, REQUEST_FILE, runShipped, shippedFiles } from "./shipped.ts";
 
 const tempDir = tempDirectory();
 
@@ -57,7 +57,7 @@ describe("tshark", requires("tshark"), () => {
     beforeAll(() => {
       report = dissect(
         fileURLToPath(new URL(name, CAPTURES_DIR)),
-        name.endsWith("-path.pcapng") ? [] : MERGED,
+        name.endsWith("-path.pcapng") || name === REQUEST_FILE ? [] : MERGED,
       );
     });
 
@@ -70,17 +70,17 @@ describe("tshark", requires("tshark"), () => {
 
     test("shows interface names and trace comments", () => {
       expect(report.frames.filter(([place]) => !/^[\w-]+\/[\w.-]+\/[\w.-]+$/.test(place))).toEqual([]);
-      expect(
-        report.frames.filter(([, comment]) =>
-          /(^|\]\\n)(route|conntrack|nat|bridge|fdb|forward|filter|mangle)/.test(comment),
-        ),
-      ).not.toEqual([]);
+      const mark =
+        name === REQUEST_FILE
+          ? /request \d+: api > db:5432/
+          : /(^|\]\\n)(route|conntrack|nat|bridge|fdb|forward|filter|mangle)/;
+      expect(report.frames.filter(([, comment]) => mark.test(comment))).not.toEqual([]);
     });
   });
 });
 
 const CAPTURING_LABS = LABS.filter((labName) =>
-  shippedFiles().some((name) => name.startsWith(`${labName}-`)),
+  shippedFiles().some((name) => name.startsWith(`${labName}-`) && name !== REQUEST_FILE),
 );
 
 describe.each(CAPTURING_LABS)("the per-interface files of captures/%s.md", (labName) => {

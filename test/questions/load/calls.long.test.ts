@@ -242,3 +242,26 @@ test.each([
   const run = loadOf(calls, [SHOP, service("db", "n2")], { duration, rate: 20 });
   expect([run.failed, run.exhaustions]).toEqual([0, []]);
 });
+
+test.each([
+  [{}, { maxP99: "1s" }, "undecided"],
+  [{}, { maxP95: "10ms" }, "false"],
+  [{ times: 1 }, { maxP99: "1s" }, "true"],
+])("with the keys %j across the WAN, the verdict on %j is %s", (keys, limit, verdict) => {
+  const calls = [CHAIN[0], { ...CHAIN[1], ...keys }];
+  expect(loadOf(calls, TIERS, { rate: 100, duration: "4s", ...limit }).verdict).toBe(verdict);
+});
+
+test.each([
+  [{}, "undecided"],
+  [{ pool: 1 }, "false"],
+  [{ pool: 1, timeout: "1s" }, "true"],
+])(
+  "after a fault of 16 s, a connection with %j waits for its retransmission, and the verdict is %s",
+  (keys, verdict) => {
+    const rule = "FORWARD -p udp --dport 4789 -j DROP";
+    const at = [`1s router$ iptables -I ${rule}`, `17s router$ iptables -D ${rule}`];
+    const calls = [CHAIN[0], { ...CHAIN[1], ...keys }];
+    expect(loadOf(calls, TIERS, { rate: 1, duration: "40s", at, maxOutage: "20s" }).verdict).toBe(verdict);
+  },
+);

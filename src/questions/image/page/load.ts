@@ -10,8 +10,9 @@ import {
   runName,
   worstFirst,
 } from "../../load/comparison.ts";
-import { figuresOf, type Legend, markersOf, panelsOf, REQUESTS, timeAxis } from "../../load/page/plots.ts";
+import { figuresOf, markersOf, panelsOf, REQUESTS, timeAxis } from "../../load/page/plots.ts";
 import { ratePanels } from "../../load/page/rate-plots.ts";
+import { type Legend, waterfallsOf } from "../../load/page/waterfall.ts";
 import {
   callTexts,
   eventText,
@@ -30,6 +31,8 @@ import { BOLD, SHEET_WIDTH, Sheet, SOFT, type TextStyle, textWidth } from "./she
 
 /** The most runs, backends or events that a list shows. */
 const MAX_LISTED = 24;
+/** The most set-ups whose requests it draws. */
+const MAX_WATERFALLS = 4;
 const BAD: TextStyle = { fill: "var(--bad)" };
 /** A single failed request is visible with this fraction of a row's height. */
 const MIN_HEIGHT = 0.2;
@@ -126,6 +129,9 @@ export function loadImage(report: LoadReport, verdict: PageVerdict): string {
   const name = runName(ranked[0]);
   sheet.text(runs.length > 1 ? `The worst run: ${name}` : name, { ...BOLD, "font-size": 15 });
   addRun(sheet, ranked[0]);
+  for (const run of ranked.slice(1, MAX_WATERFALLS).filter(({ failure }) => failure === null))
+    for (const [title, legend, chart] of waterfallsOf(run))
+      addPanel(sheet, `${title}: ${runName(run)}`, legend, chart(run, SHEET_WIDTH));
   sheet.gap();
   for (const text of [...assumptions, parameters, conditions]) sheet.text(text, SOFT);
   return sheet.toString();

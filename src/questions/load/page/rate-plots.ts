@@ -2,7 +2,8 @@
 import * as Plot from "@observablehq/plot";
 import { isCurve, type LoadRun, ratesOf } from "../comparison.ts";
 import { curvesOf } from "../rates.ts";
-import { backendColour, type Legend } from "./plots.ts";
+import { backendColour } from "./plots.ts";
+import type { Legend } from "./waterfall.ts";
 
 const RANKS = [
   ["p99", "var(--slow)"],
