@@ -1,11 +1,14 @@
 /** The changes that have worked in a trial, but that the gate has rejected. */
 
 import type { Rejection } from "../inspect/types.ts";
+import { NotModelledError, UsageError } from "../util/errors.ts";
 import { distinct } from "../util/group-by.ts";
 import { listText, SHORT_LIST } from "../util/list-text.ts";
+import { unlessThrown } from "../util/unless-thrown.ts";
 import { ranked, type Tried } from "./search.ts";
 import { titleOf } from "./titles.ts";
 import type { Move } from "./trial/goal.ts";
+import { differenceRows } from "./warnings.ts";
 
 const MAX_REJECTIONS = 3;
 
@@ -35,11 +38,14 @@ export function changeText(moves: readonly Move[]): string {
 
 /** Returns the key `rejected` with the best of them, or nothing if there is none. */
 export function rejectionsOf(outcomes: Iterable<Tried<unknown>>): { rejected?: Rejection[] } {
-  const all = ranked(outcomes).flatMap(({ verified, moves, applied, rule, harm }) =>
-    verified && rule && harm
-      ? { change: changeText(moves), commands: [...applied.values()], rule, harm }
-      : [],
-  );
+  const all = ranked(outcomes).flatMap(({ verified, moves, applied, rule, harm, difference }, i) => {
+    if (!verified || !rule || !harm) return [];
+    // The first outcome is a rejected one only if there is no fix.
+    const measured = i === 0 && difference && unlessThrown([UsageError, NotModelledError], difference);
+    const effects = measured ? differenceRows(measured) : [];
+    const commands = [...applied.values()];
+    return { change: changeText(moves), commands, rule, harm, ...(effects.length > 0 && { effects }) };
+  });
   const rejected = distinct(all, ({ commands }) => JSON.stringify(commands)).slice(0, MAX_REJECTIONS);
   return rejected.length === 0 ? {} : { rejected };
 }

@@ -7,6 +7,7 @@ import { NotModelledError, UsageError } from "../util/errors.ts";
 import { type Candidate, type Gate, type Measured, UNMEASURED } from "./gate/gate.ts";
 import { answersItself, isPossible, narrowed } from "./gate/overreach.ts";
 import { widened } from "./gate/second-client.ts";
+import { fillArpCaches } from "./trial/arp-caches.ts";
 import {
   type Examination,
   type Goal,
@@ -310,6 +311,7 @@ export class Search<Found extends Examination> {
     if (error !== null) return null;
     const tookNs = trial.lab.sim.now - startNs;
     const applied = new Map(trial.applied);
+    if (this.goal.client !== null && !hasDesign(moves)) fillArpCaches(trial.lab, stepsOf(completed));
     const found = this.goal.examine(trial, moves);
     if (found === null) return null;
     const candidate = this.candidateOf(trial, moves, found);

@@ -319,8 +319,28 @@ function removal(rule: RuleView | undefined): Remedy[] {
   return isPlain ? [{ steps: deletion(rule), effect: "removes" }] : [];
 }
 
+function admitsOtherSources({ rule, wire }: Failure): boolean {
+  if (rule === undefined) return false;
+  const admitsOthers = (other: RuleView): boolean =>
+    other.table === rule.table &&
+    other.chain === rule.chain &&
+    other.action === "ACCEPT" &&
+    lists(other, { src: undefined, dport: wire.dport });
+  return exempts(rule, "src") || rulesOf(rule.ns, "filter", ipFamily(wire.daddr)).some(admitsOthers);
+}
+
+/** Returns what to do if NAT hides the client from an allow list. Nodes behind NAT must admit each other's public addresses. */
+function hiddenClientAdvice(failure: Failure): string | undefined {
+  const { packet, journey, wire } = failure;
+  if (packet.isReply || wire.isTunnel || clusterUse(failure) !== "") return undefined;
+  const hop = journey.hops.findLast(({ before, after }) => before.src !== after.src);
+  if (hop === undefined || !admitsOtherSources(failure)) return undefined;
+  return `exempt this connection from the source NAT of ${placeText(hop)}, so that the firewall sees ${journey.hops[0].before.src}. Add ${hop.after.src} to its list only if every client behind that address may connect`;
+}
+
 /** Returns the sign that the rule is right, and that the packet should not have met it as it did. */
-function doubtOf({ lab, ns, machine, packet, request, journey, wire, rule }: Failure): string | undefined {
+function doubtOf(failure: Failure): string | undefined {
+  const { lab, ns, machine, packet, request, journey, wire, rule } = failure;
   const { before, after, interfaces } = journey.hops.at(-1)!;
   if (packet.isReply && !wire.isTunnel && request.hops.every((hop) => hop.machine !== machine))
     return `the request did not pass ${machine}, so the fault may be the route of the reply`;
@@ -331,11 +351,7 @@ function doubtOf({ lab, ns, machine, packet, request, journey, wire, rule }: Fai
   const isForwarded = journey.hops.length > 1 && !ipIsMulticast(wire.daddr);
   if (isNic && entry === exit && before.dst === after.dst && isForwarded)
     return `the packet would leave ${machine} by the interface that it came in on, so the fault may be what sent it there`;
-  const siblings = rule ? rulesOf(rule.ns, "filter", ipFamily(wire.daddr)) : [];
-  const isSibling = ({ table, chain }: RuleView) => table === rule?.table && chain === rule.chain;
-  const admitsOthers = (other: RuleView) =>
-    isSibling(other) && other.action === "ACCEPT" && lists(other, { src: undefined, dport: wire.dport });
-  if ((rule && exempts(rule, "src")) || siblings.some(admitsOthers))
+  if (admitsOtherSources(failure))
     return `the firewall admits other sources, so the fault may be what gave the packet the source ${formatIp(wire.saddr)} or this path`;
   if (rule && hasUnread(rule)) return "the rule has an unread condition, which may be a ban";
   return undefined;
@@ -506,12 +522,13 @@ export function firewallFault(failure: Failure): Fault | null {
     (asymmetry || (isDiscovery ? "" : statelessText(failure)));
   // A firewall that keeps state is right to drop a reply whose request it has not seen.
   const isRight = asymmetry !== "" && rule !== undefined && admitsEstablished(rule, wire.daddr);
+  const advice = isDiscovery ? undefined : hiddenClientAdvice(failure);
   const found = fault("firewall", dropObject(failure), text, [
     ...policyRemedies(failure),
     ...(forwarded ? forwardRemedies(failure, rule!.ns, forwarded) : []),
-    ...(isRight ? [] : accepts),
+    ...(isRight || advice ? [] : accepts),
     ...removal(rule),
   ]);
   const doubt = isDiscovery ? undefined : doubtOf(failure);
-  return { ...found, doubt, drop: traffic };
+  return { ...found, doubt, drop: traffic, ...(advice && { advice }) };
 }

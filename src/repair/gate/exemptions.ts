@@ -272,9 +272,11 @@ const unlessCut =
     traffic.how !== "cut" && test(traffic, facts);
 
 /** The answer is `silent` about traffic that no program relies on, and `tells` the user about the rest. */
-export type Exemption = readonly [name: string, answer: "silent" | "tells", applies: Test];
+type Row<Name> = readonly [name: Name, answer: "silent" | "tells", applies: Test];
 
-const EXEMPTIONS: readonly Exemption[] = [
+const rows = <Name extends string>(all: readonly Row<Name>[]): readonly Row<Name>[] => all;
+
+const EXEMPTIONS = rows([
   ["no-reply", "silent", leftInVain],
   ["dead-next-hop", "silent", hasDeadNextHop],
   ["broadcast", "silent", isBroadcast],
@@ -314,4 +316,11 @@ const EXEMPTIONS: readonly Exemption[] = [
   ],
   ["certain-correction", "tells", unlessCut((_, { isCertain }) => isCertain)],
   ["same-ends", "tells", ({ how }) => how === "path"],
-];
+  [
+    "resumed-tunnel",
+    "tells",
+    (_, { exposure: { moves } }) => moves.every(({ remedy }) => remedy.effect === "resumes"),
+  ],
+]);
+
+export type Exemption = (typeof EXEMPTIONS)[number];

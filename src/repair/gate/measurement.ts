@@ -1,6 +1,7 @@
 /** What the rules of the gate read about one candidate. Each search runs when the first rule needs it. */
 
 import type { Lab } from "../../lab/lab.ts";
+import type { Ranges } from "../../lab/rules/ranges.ts";
 import { type Move, type Note, stepsOf } from "../trial/goal.ts";
 import type { Trial } from "../trial/trial.ts";
 import { settledTrial } from "./baseline.ts";
@@ -28,6 +29,8 @@ export class Measurement implements Candidate {
   readonly client: string | null;
   /** What the rules have to say about a repair that they let pass. */
   readonly notes = new Set<Note>();
+  /** Set if the called service admits only some sources: the network of the client that asked. */
+  clientNetwork: Ranges | undefined;
   readonly exposure = once(() => exposureOf(this.before, this.after, this.moves, this.client));
   /** The same, with the gate's reference in place of `before`. */
   readonly sinceReference = once(() => exposureOf(this.gate.reference, this.after, this.moves, this.client));

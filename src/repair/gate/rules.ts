@@ -4,6 +4,7 @@ import { divertedNetwork, tunnelLeak } from "../../check/invariants/tunnel-leaks
 import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
 import { firstResult } from "../../util/first-result.ts";
 import { failedTrails, type Move, type Refusal, stepsOf } from "../trial/goal.ts";
+import { admittedOutsider } from "./allow-lists.ts";
 import { balancerHarm } from "./balancers.ts";
 import { banLiftedByPlan, liftedBan } from "./bans.ts";
 import { disputedOpening, isGuess, lostServer } from "./correction-gate.ts";
@@ -90,7 +91,7 @@ function openedByReboot(measurement: Measurement): string | undefined {
   return harm && `after a restart, ${harm}`;
 }
 
-const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = [
+const RULES = [
   ["third-party", "change", foreignMachine],
   ["deleted-ban", "change", deletedBan],
   ["deleted-drop", "change", deletedDrop],
@@ -118,14 +119,17 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ["disabled-ban", "ban", disabledBan],
   ["routing-ban", "ban", ofMoves(liftedRoutingBan)],
   ["lifted-ban", "ban", ofMoves(liftedBan)],
+  ["refused-client", "ban", ofMoves(admittedOutsider)],
   ["ban-of-plan", "ban", banLiftedByPlan],
   ["new-fault", "cluster", newFault],
   ["restart", "cluster", undoneByRestart],
   ["opened-at-boot", "cluster", openedByReboot],
-];
+] as const satisfies readonly (readonly [name: string, stage: Stage, find: Finder])[];
+
+export type RuleName = (typeof RULES)[number][0];
 
 export interface Harm extends Refusal {
-  readonly rule: string;
+  readonly rule: RuleName;
 }
 
 export function firstHarm(stage: Stage, measurement: Measurement): Harm | undefined {

@@ -20,6 +20,7 @@ import {
   areMany,
   type ChangedTraffic,
   Circumstances,
+  type Exemption,
   isForInternet,
   isServed,
   sourceOf,
@@ -107,17 +108,23 @@ function effectText({ change, was, how, now = was }: ChangedTraffic): string {
     : `then no longer leave by ${old.find((one) => !exits.includes(one))}`;
 }
 
-/** Words changes with the same effect as a clause. */
-function trafficText(all: readonly ChangedTraffic[]): string {
-  const senders = all.map(({ from, change }) => from ?? change.sources[0]);
+const senderOf = ({ from, change }: ChangedTraffic): string => from ?? change.sources[0];
+
+function targetsIn(all: readonly ChangedTraffic[]): string[] {
   const targetsOf = (change: ReachChange) => (isForInternet(change) ? ["the internet"] : change.destinations);
   const whole = all.flatMap(({ change }) => (areMany(change.ports) ? targetsOf(change) : []));
-  const targets = all.flatMap(({ change }) =>
+  return all.flatMap(({ change }) =>
     targetsOf(change).map((to) =>
       whole.includes(to) ? to : `${change.ports[0]}/${change.protocol} of ${to}`,
     ),
   );
-  const [from, to] = [senders, targets].map((names) => listText(distinct(names), SHORT_LIST));
+}
+
+/** Words changes with the same effect as a clause. */
+function trafficText(all: readonly ChangedTraffic[]): string {
+  const [from, to] = [all.map(senderOf), targetsIn(all)].map((names) =>
+    listText(distinct(names), SHORT_LIST),
+  );
   return `connections from ${from} to ${to} ${effectText(all[0])}`;
 }
 
@@ -137,7 +144,23 @@ function noteOn(all: readonly ChangedTraffic[]): Note | undefined {
     : note("traffic", `The fix changes working traffic: ${texts.join("; ")}${rest}.`);
 }
 
+interface JudgedTraffic extends ChangedTraffic {
+  readonly exemption: Exemption | undefined;
+}
+
+/** Returns a clause for each set of senders with equal changes. The lost connections come first. */
+export function trafficRows(all: readonly JudgedTraffic[]): string[] {
+  const told = all
+    .filter(({ exemption }) => exemption?.[1] !== "silent")
+    .sort((a, b) => Number(b.how === "cut") - Number(a.how === "cut"));
+  const bySender = groupBy(told, (one) => `${senderOf(one)} ${effectText(one)}`);
+  return groupBy(bySender, (own) => `${distinct(targetsIn(own)).sort()} ${effectText(own[0])}`).map((equal) =>
+    trafficText(equal.flat()),
+  );
+}
+
 export interface WorkingTraffic {
+  readonly changes: readonly JudgedTraffic[];
   /** Describes, as a clause, the first change that no exemption explains. */
   readonly harm?: string;
   /** Says which traffic changes under an exemption, and how. */
@@ -159,15 +182,15 @@ export function workingTraffic(exposure: Exposure, gate: Gate): WorkingTraffic {
       changedTraffic(before, after, sender, facts.inner).map((one) => ({
         ...one,
         sender,
-        answer: facts.exemptionOf(one)?.[1],
+        exemption: facts.exemptionOf(one),
       })),
     )
     // A server that runs in the lab makes the best example.
     .sort((a, b) => Number(isServed(b.was)) - Number(isServed(a.was)));
-  const harm = all.find((one) => one.answer === undefined && lasts(one.sender, one));
-  if (harm !== undefined) return { harm: harmText(harm) };
-  const isTold = ({ answer, from, was }: (typeof all)[number]): boolean =>
-    (answer === "tells" || (answer === undefined && gate.failing.earlier !== undefined)) &&
+  const harm = all.find((one) => one.exemption === undefined && lasts(one.sender, one));
+  if (harm !== undefined) return { changes: all, harm: harmText(harm) };
+  const isTold = ({ exemption, from, was }: (typeof all)[number]): boolean =>
+    (exemption?.[1] === "tells" || (exemption === undefined && gate.failing.earlier !== undefined)) &&
     (isServed(was) || !facts.isRouter(from));
-  return { note: noteOn(all.filter(isTold)) };
+  return { changes: all, note: noteOn(all.filter(isTold)) };
 }

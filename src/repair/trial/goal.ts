@@ -7,6 +7,7 @@ import { type PlanStep, type Remedy, stepsKey } from "../../inspect/fix/remedy.t
 import type { ReachChange } from "../../inspect/reach/types.ts";
 import type { FixCommand } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
+import type { Ranges } from "../../lab/rules/ranges.ts";
 import type { Recheck, Trial } from "./trial.ts";
 
 /** A fault, and the remedy that is tried for it. */
@@ -123,6 +124,8 @@ export interface Effects extends Partial<Refusal> {
   readonly breaks: readonly FixCommand[];
   /** The other connections that work after it. */
   readonly opens: readonly ReachChange[];
+  /** If the called service admits only some sources: the network of the client, which is all that a fix is meant to add. */
+  readonly clientNetwork?: Ranges | undefined;
   /** What was not measured, and the faults that remain. */
   readonly notes: readonly Note[];
   /** The gate has failed, so the repair is neither known to be harmless nor a proof. */

@@ -26,24 +26,22 @@ interface End {
 const endText = ({ address, pod }: End): string =>
   pod === undefined ? address : `the pod ${pod.labName} (${labelText(labelsOf(pod)) || "no labels"})`;
 
+const KEEP_CLIENT =
+  "let the policy see the client's address: give the Service `externalTrafficPolicy: Local`, and call a node that runs one of its pods. A policy for the node's address would admit every client";
+
 /** The name that `allowCommand` gives a policy, after its namespace. */
 const ADVISED_NAME = /\/allow-(in|e)gress-[0-9a-f]{5}$/;
 
-/** Returns the command that allows more peers. Policies only add to each other, so the existing ones can stay. */
-function allowCommand(
-  pod: Pod,
-  direction: Direction,
-  others: readonly End[],
-  ports: readonly object[],
-): string {
-  const peers = others.map((other) =>
+/** Returns the command that allows one more peer. Policies only add to each other, so the existing ones can stay. */
+function allowCommand(pod: Pod, direction: Direction, other: End, ports: readonly object[]): string {
+  const peers = [
     other.pod === undefined
       ? { ipBlock: { cidr: `${other.address}/32` } }
       : {
           namespaceSelector: { matchLabels: { [NAMESPACE_LABEL]: other.pod.namespace } },
           podSelector: { matchLabels: labelsOf(other.pod) },
         },
-  );
+  ];
   const spec = {
     podSelector: { matchLabels: labelsOf(pod) },
     ...(direction === "ingress"
@@ -107,19 +105,11 @@ export function networkPolicyFault({ built: cluster }: ClusterState, failure: Fa
     protocol: one,
     port: dport,
   }));
-  // Masquerading follows the filter, so the backends on the node that was called see the client itself.
-  const client =
-    isMasqueraded && !pods.some(({ address }) => address === sent.saddr)
-      ? [{ address: sent.src, pod: undefined }]
-      : [];
-  const commands = [allowCommand(own.pod, direction, [other, ...client], ports)];
+  const commands = [allowCommand(own.pod, direction, other, ports)];
   // The destination's policies have not seen the packet yet, and may reject it too.
   if (own === from && to.pod !== undefined && policiesOn(all, to.pod, "ingress").length > 0)
-    commands.push(allowCommand(to.pod, "ingress", [from], ports));
-  return fault(
-    "firewall",
-    dropObject(failure),
-    message.filter(Boolean).join(". "),
-    hasPorts && !packet.isReply ? remediesOf(commands, machine, direction) : [],
-  );
+    commands.push(allowCommand(to.pod, "ingress", from, ports));
+  const found = fault("firewall", dropObject(failure), message.filter(Boolean).join(". "));
+  if (isMasqueraded) return { ...found, advice: KEEP_CLIENT };
+  return { ...found, remedies: hasPorts && !packet.isReply ? remediesOf(commands, machine, direction) : [] };
 }
