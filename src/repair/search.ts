@@ -311,7 +311,7 @@ export class Search<Found extends Examination> {
     if (error !== null) return null;
     const tookNs = trial.lab.sim.now - startNs;
     const applied = new Map(trial.applied);
-    if (this.goal.client !== null && !hasDesign(moves)) fillArpCaches(trial.lab, stepsOf(completed));
+    if (this.goal.client !== null && !hasDesign(moves)) fillArpCaches(trial.lab, completed);
     const found = this.goal.examine(trial, moves);
     if (found === null) return null;
     const candidate = this.candidateOf(trial, moves, found);

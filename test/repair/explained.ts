@@ -15,8 +15,9 @@ export function explained(
   lines: readonly string[],
   from: string,
   target: string,
+  prefix = "",
 ): Explained {
-  const requestOf = (machine: string, to: string) => ({ machine, command: `nc -z -w 4 ${to}` });
+  const requestOf = (machine: string, to: string) => ({ machine, command: `${prefix}nc -z -w 4 ${to}` });
   const answer = explainRequest(load(topology, ...lines), requestOf(from, target));
   const fix = (answer.fix?.commands ?? []).map(({ machine, command }) => `${machine}$ ${command}`);
   return {

@@ -80,7 +80,6 @@ export function admittedOutsider(measurement: Measurement, move: Move): string |
   const before = measurement.labWithout(move);
   const fatesOf = (lab: Lab | undefined, request: SourceRequest): SourceFate[] =>
     lab && namespaceAt(lab, request.from) ? fatesIn(lab, request) : [];
-  // The user's own rule for the port says who may call it, beside those who may call every port.
   const isAsWritten = move.fault.correction !== undefined || isWidened(move);
   return (
     firstResult(viewpoints, (request) => {
@@ -93,8 +92,11 @@ export function admittedOutsider(measurement: Measurement, move: Move): string |
           end === "filtered" ||
           (end === "arrives" && port === null && admitted.every((one) => one.at !== at)),
       );
+      // The user's own rule for the port says who may call it, unless the list has the client, and only NAT hides that.
+      const isWaived =
+        isAsWritten && !admitted.some(({ sources }) => overlaps(sources, single(viewpoints[0].source)));
       const places = [...new Set(refusals.map(({ at }) => at))].filter(
-        (at) => !isAsWritten || listsClients(before, after, at, ports),
+        (at) => !isWaived || listsClients(before, after, at, ports),
       );
       if (admitted.length === 0 || places.length === 0) return undefined;
       measurement.clientNetwork = own;
