@@ -70,6 +70,11 @@ test.each([
   expect(text).not.toMatch(/session|172\.18\./);
 });
 
+test("finds the last request by its calls, if its own port is unknown", async () => {
+  const { times } = await measure(stackWith({ web: { ...SERVICES.web, ports: ["81:81"] } }), NODE);
+  expect(times).toEqual(TIMES);
+});
+
 test("a capture at a server leaves the other calls of its caller unmeasured", async () => {
   const { times } = await measure(stackWith(), captured("api.pcap"));
   expect(times).toEqual({ "web > api:4000": 2, "api > db:5432": 5, "api > cache:6379": 0 });

@@ -1,6 +1,6 @@
 /** Finds the user's request in a capture, among earlier requests, health checks and background jobs. */
 import { MS } from "../../engine/sim/sim.ts";
-import { distinct } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 import { clustersOf, encloses, type Flow, PAUSE_NS, type Period, type Turn, turnsOf } from "./flows.ts";
 
 /** A program can finish a request this long after its response, for example with ROLLBACK. */
@@ -62,6 +62,25 @@ function entrancesOf(turns: readonly Turn[], calls: readonly Turn[], roles: Role
   return found;
 }
 
+/** Reports whether periods, in time order, recur without a long pause. */
+function isRegular(periods: readonly Period[]): boolean {
+  const gaps = periods.slice(1).map(({ startNs }, i) => startNs - periods[i].startNs);
+  gaps.sort((a, b) => a - b);
+  // A beat can disappear in a request.
+  return gaps.length > 1 && gaps.at(-1)! <= 3 * gaps[gaps.length >> 1];
+}
+
+/** Leaves out pings, polls and the clients that only check a server, unless nothing else is left. */
+function withoutHeartbeats(calls: readonly Turn[]): readonly Turn[] {
+  const rest = [...Map.groupBy(calls, ({ flow }) => flow.client).values()].flatMap((own) => {
+    const kinds = groupBy(clustersOf(own, AFTERMATH_NS), ({ items }) => items.map(messageOf).join());
+    return kinds
+      .filter((same) => !(isRegular(same) && (kinds.length === 1 || same[0].items.length <= 2)))
+      .flatMap((same) => same.flatMap(({ items }) => items));
+  });
+  return rest.length > 0 ? rest.sort((a, b) => a.startNs - b.startNs) : calls;
+}
+
 /** Returns the periods of activity of each client that serves no call itself. */
 function burstsOf(calls: readonly Turn[]): Candidate[] {
   const servers = new Set(calls.map(({ flow }) => flow.server));
@@ -101,7 +120,10 @@ export function requestIn(flows: readonly Flow[], roles: Roles): CapturedRequest
   const calls = turns.filter(({ flow }) => roles.isCall(flow));
   const entrances = entrancesOf(turns, calls, roles);
   const showsEntrance = entrances.some(({ weight, key }) => weight > 0 || roles.isPublished(key.flow));
-  const candidates = showsEntrance ? entrances : burstsOf(calls);
+  // Health checks seldom use a published port.
+  const published = entrances.filter(({ key }) => roles.isPublished(key.flow));
+  const outermost = published.some(({ weight }) => weight > 0) ? published : entrances;
+  const candidates = showsEntrance ? outermost : burstsOf(withoutHeartbeats(calls));
   if (candidates.length === 0) return null;
   const repetitions = repetitionsOf(candidates);
   const { key, startNs, endNs } = repetitions.at(-1)!;
