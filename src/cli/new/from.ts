@@ -14,6 +14,7 @@ import { loadWithGivenKeys } from "../../lab/file/given-keys.ts";
 import { type Doubt, formatCaveats, judge, skipped } from "../../lab/verdict.ts";
 import { printNote } from "../../questions/output.ts";
 import { settledTrial } from "../../repair/gate/baseline.ts";
+import type { Trial } from "../../repair/trial/trial.ts";
 import { aligned } from "../../util/aligned.ts";
 import { ScenarioError, UsageError } from "../../util/errors.ts";
 import { FileError, withFileErrors } from "../../util/file-error.ts";
@@ -27,6 +28,7 @@ import { createFile, labReaders, readProjectFile, readStdin, readText, STDIN } f
 import type { Terminal } from "../io/terminal.ts";
 import { splitCaptures, withCaptures } from "./captures.ts";
 import { createLabFromDumps } from "./from-dumps.ts";
+import { loadHint } from "./load-hint.ts";
 import { hasRecordings } from "./recordings.ts";
 
 /** A reader returns null if the input is not of its kind. */
@@ -55,21 +57,26 @@ function readSources(
   return { ...sources.at(-1)!, overrides: [] };
 }
 
-/** Runs a lab whose file does not exist yet, and returns what its proxies have found in their options. */
-function proxyDoubts(file: string, text: string): Doubt[] {
+/** Runs a lab whose file does not exist yet. Returns null if it stops with an error. */
+function trialOf(file: string, text: string): Trial | null {
   const { readImport, readAdjacent } = labReaders(file);
   try {
-    const { machines } = settledTrial(loadWithGivenKeys(file, text, null, readImport, readAdjacent)).lab;
-    return [...machines.values()].flatMap((machine) => [...machine.proxyDoubts.values()]);
+    return settledTrial(loadWithGivenKeys(file, text, null, readImport, readAdjacent));
   } catch (error) {
     if (!(error instanceof ScenarioError || error instanceof UsageError)) throw error;
-    return [
-      skipped(
-        "the lab stopped before Traefik had shown its options",
-        "run the lab, correct its error, and create it again",
-      ),
-    ];
+    return null;
   }
+}
+
+/** Returns what the proxies have found in their options. */
+function proxyDoubts(trial: Trial | null): Doubt[] {
+  if (trial !== null) return [...trial.lab.machines.values()].flatMap((one) => [...one.proxyDoubts.values()]);
+  return [
+    skipped(
+      "the lab stopped before Traefik had shown its options",
+      "run the lab, correct its error, and create it again",
+    ),
+  ];
 }
 
 function placementText(file: string, plan: LabPlan): string {
@@ -141,7 +148,9 @@ export function createLabFrom(
   const title = basename(file).replace(/\.[^.]*$/, "");
   const render = (doubts: readonly Doubt[]): string =>
     renderPlan(title, { ...plan, doubts, assumptions, warnings });
-  const found = plan.hasTraefik ? proxyDoubts(file, render([])) : [];
+  const suggestsLoad = sites !== undefined && Boolean(plan.settings.calls?.length);
+  const trial = plan.hasTraefik || suggestsLoad ? trialOf(file, render([])) : null;
+  const found = plan.hasTraefik ? proxyDoubts(trial) : [];
   const doubts = judge(false, [...plan.doubts, ...found]).doubts.map((doubt) => ({
     ...doubt,
     what: oneLine(doubt.what),
@@ -151,6 +160,7 @@ export function createLabFrom(
   terminal.out(
     `Created ${file}. Check its assumptions.\nTo send its requests, and to list the exposed ports:\n\n  npx meshwire run ${userWord(file)}\n  npx meshwire reach ${userWord(file)} --from client\n`,
   );
+  if (suggestsLoad && trial !== null) terminal.out(loadHint(file, trial));
   if (plan.placed?.size) terminal.out(placementText(file, plan));
   terminal.out(figures);
   for (const note of warnings) terminal.out(`\n${wrap(oneLine(note), "")}\n`);

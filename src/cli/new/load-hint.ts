@@ -9,6 +9,9 @@ import type { Trial } from "../../repair/trial/trial.ts";
 export function loadHint(file: string, { run, results }: Trial): string {
   const found = callingRequest(run.live, ownRequests(results));
   if (found === undefined) return "";
-  const command = pastableCommand([["npx", "meshwire", "load", file], ...loadOperands(found.page, found.from)]);
+  const command = pastableCommand([
+    ["npx", "meshwire", "load", file],
+    ...loadOperands(found.page, found.from),
+  ]);
   return `\nTo time a request and its calls:\n\n${command}\n`;
 }

@@ -36,12 +36,10 @@ const REWRITES = {
     effect: "none",
     keys: { entrypoint: "sleep infinity" },
   },
-  // Docker keeps the other keys of the check, and so its timing.
   check: {
     what: "the health check's test",
     instead: "the lab assumes that it passes",
     effect: "none",
-    keys: { healthcheck: { test: "true" } },
   },
   user: { what: "the user", instead: "the container runs as root", effect: "none", keys: { user: "0" } },
   logging: {
@@ -114,7 +112,9 @@ function rewritesOf(
   // The lab does not know the accounts of the image.
   if ((isStandIn || service.built !== undefined) && /^(?!root$).*[a-z]/i.test(String(keys.user ?? "")))
     rewrites.push(REWRITES.user);
-  if (assumesCheck) rewrites.push(REWRITES.check);
+  // Docker keeps the other keys of the check, and so its timing.
+  if (assumesCheck)
+    rewrites.push({ ...REWRITES.check, keys: { healthcheck: { ...service.checkTiming, test: "true" } } });
   if (!/^(?:json-file|local|none)$/.test(String(dictOf(keys.logging).driver ?? "local")))
     rewrites.push(REWRITES.logging);
   if (proxy === "traefik" && /endpoint\W+(?:tcp|http):\/\/\S+:2375/i.test(`${line} ${configText(service)}`))

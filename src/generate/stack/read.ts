@@ -91,7 +91,7 @@ function deployWithStandIns(
   const isCopied = draft.files.has(files[0]);
   // Without a test, the settings apply to the image's own check.
   const checks = stack.services.filter(
-    (one) => hasCheck(one) && (testOf(one).length === 0 || isDeclared(one)),
+    (one) => hasCheck(one) && (testOf(one).length === 0 || isDeclared(one) || one.checkTiming !== undefined),
   );
   const isClient = (one: Service): boolean =>
     one.image?.tcp.length === 0 &&
