@@ -183,9 +183,7 @@ export function verdictOf(
       isProxiedArp(recorder, one),
   );
   if (hasReply && abort < 0) return verdictOfData(lab, connection, packets);
-  const verdict = verdictWithoutReply(connection, packets);
-  const isLate = verdict.outcome === "refused" && abort < 0 && packets[0].path.trace.origin.isFromTcp;
-  return isLate ? { ...verdict, outcome: "unanswered" } : verdict;
+  return verdictWithoutReply(connection, packets, abort < 0 && packets[0].path.trace.origin.isFromTcp);
 }
 
 /**
@@ -215,7 +213,12 @@ function verdictOfData(lab: Lab, connection: Connection, packets: readonly Marke
   return lost < 0 ? { outcome: "answered", keyPacket: -1 } : { outcome: "lossy", keyPacket: lost };
 }
 
-function verdictWithoutReply(connection: Connection, packets: readonly MarkedPacket[]): Verdict {
+/** With `isDeaf`, no rejection has ended the client's socket. */
+function verdictWithoutReply(
+  connection: Connection,
+  packets: readonly MarkedPacket[],
+  isDeaf: boolean,
+): Verdict {
   const { protocol, dport } = connection;
   if (protocol === "ndp" && !packets.some(expectsReply)) return { outcome: "one-way", keyPacket: -1 };
   const rejection = packets.findIndex((one) => one.isReply && isRejection(one) && !wasLost(one));
@@ -223,13 +226,11 @@ function verdictWithoutReply(connection: Connection, packets: readonly MarkedPac
   const lostReply = packets.findIndex(
     (one) => one.isReply && !isIcmpError(one.summary) && missedClient(connection, one),
   );
-  if (rejection >= 0) {
-    const rejected = packets.findIndex((one) => !one.isReply && one.path.end !== null);
-    // The client resets a reply from another address, and that reset can be rejected in turn.
-    if (lostReply >= 0 && lostReply < rejected && packets[rejected].mark === "reset")
-      return { outcome: "unanswered", keyPacket: lostReply };
-    return { outcome: "refused", keyPacket: rejected >= 0 ? rejected : rejection };
-  }
+  const ended = packets.findIndex((one) => !one.isReply && one.path.end !== null);
+  const rejected = ended >= 0 ? ended : rejection;
+  // What follows a lost reply is its result, such as a repeated SYN, or the reset of a reply from another address.
+  if (rejection >= 0 && (lostReply < 0 || rejected <= lostReply))
+    return { outcome: isDeaf ? "unanswered" : "refused", keyPacket: rejected };
   if (lostReply >= 0) return { outcome: "unanswered", keyPacket: lostReply };
   if (lostRequest >= 0) return { outcome: "unanswered", keyPacket: lostRequest };
   const isDns = protocol === "udp" && dport === 53;
