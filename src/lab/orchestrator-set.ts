@@ -99,8 +99,12 @@ export class Orchestrators {
     return this.conventions.some(({ embeddedDns }) => embeddedDns === address);
   }
 
-  isContainerBridge({ name }: NetDevice): boolean {
-    return this.conventions.some(({ bridges }) => bridges.test(name));
+  /** A dump has no running orchestrator, so the usual names count too. */
+  isContainerBridge(dev: NetDevice): boolean {
+    return (
+      this.conventions.some(({ bridges }) => bridges.test(dev.name)) ||
+      (dev.ops.kind === "bridge" && this.all.some((one) => one.ownsBridge?.(dev)))
+    );
   }
 
   /** Reports whether a device of a host namespace serves containers, rather than the network between machines. */

@@ -24,7 +24,6 @@ import {
   underlayOf,
 } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
-import { CONVENTIONS } from "../../lab/swarm/conventions.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { CheckLists, Finding } from "../duties/finding.ts";
 import type { SwarmCheck, UsableNetwork } from "./networks.ts";
@@ -45,9 +44,9 @@ function subnetsOf(networks: readonly UsableNetwork[]): (OverlaySubnet & Named)[
 }
 
 /** Returns the subnets of Docker's bridges on a node, such as docker0 and docker_gwbridge. */
-function bridgesOf({ name, machine }: ClusterNode): (Attachment & Named)[] {
+function bridgesOf(lab: Lab, { name, machine }: ClusterNode): (Attachment & Named)[] {
   return attachmentsIn(machine.hostNs)
-    .filter(({ dev }) => CONVENTIONS.bridges.test(dev.name))
+    .filter(({ dev }) => lab.orchestrators.isContainerBridge(dev))
     .map((bridge) => ({ ...bridge, name: `${bridge.dev.name} on ${name}` }));
 }
 
@@ -122,7 +121,7 @@ export function checkRoutedNetworks({
 }
 
 export function checkSubnets({ lab, nodes, overlays, networks }: SwarmCheck): Finding[] {
-  const own = [...subnetsOf(networks), ...nodes.flatMap(bridgesOf)];
+  const own = [...subnetsOf(networks), ...nodes.flatMap((node) => bridgesOf(lab, node))];
   const underlay = underlayNetworks(lab, nodes);
   const found = own.flatMap((subnet) =>
     underlay

@@ -111,9 +111,7 @@ function hopFault(failure: Failure, hop: Hop, ns: NetNs): Fault | null {
     ? iptables(ns, "nat", `-A POSTROUTING -s ${subnet} ! -o ${bridge.dev.name} -j MASQUERADE`, source)
     : masquerading(lab, ns, subnet, outside.dev.name, source);
   const remedies = [...(isOld ? [remedy(forget)] : []), remedy(rule, forget)];
-  const isFlushed = bridge && lab.orchestrators.isContainerBridge(bridge.dev) && !rulesOf(ns, "nat").length;
-  const hint = isFlushed ? ". Its nat table is empty: after a flush, restart the container engine" : "";
-  if (bridge) return fault("firewall", objectAt(machine, "source-nat", subnet), message + hint, remedies);
+  if (bridge) return fault("firewall", objectAt(machine, "source-nat", subnet), message, remedies);
   const found = fault("nat-no-mapping", objectAt(ns, "source-nat", subnet), message, remedies);
   if ([0, source].some((like) => isNatGateway(lab, machine, like)) && !isPrivate(destination)) return found;
   // Nothing shows that the router is meant to translate. Still, a public host cannot be given routes to private networks.

@@ -1,5 +1,6 @@
 /** Pairs the objects that set marks with those that test them. Several rules can each set some bits of one mark. */
 
+import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import type { Role } from "../../lab/rules/clause.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import type { Configuration } from "../settings/configuration.ts";
@@ -48,6 +49,8 @@ function isLooseMark(config: Configuration, field: Field): boolean {
   const agreeing = counterparts.filter((other) => ((other.mark ^ mark) & other.mask & mask) === 0);
   const shared = agreeing.reduce((bits, other) => bits | (other.mark & mark), 0);
   if (field.role === "new-mark") return mark !== 0 && shared === 0;
+  // WireGuard marks its own encrypted packets.
+  if (field.owner.ns.devices().some((dev) => wgOf(dev)?.fwmark === mark >>> 0)) return false;
   return shared !== mark && !settings.some(({ rule }) => rule !== undefined && computesMark(rule));
 }
 

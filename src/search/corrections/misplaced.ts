@@ -15,7 +15,7 @@ import { chainsOf } from "../../inspect/state/missing-rules.ts";
 import { forwardingName } from "../../lab/network/underlay.ts";
 import { letsPass, replacesAddress } from "../../lab/rules/action.ts";
 import { lists, maySelectClients, tests } from "../../lab/rules/conditions.ts";
-import { baseChainsBeside, isBeside, type RuleView, specText } from "../../lab/rules/view.ts";
+import { baseChainsBeside, everyRule, isBeside, type RuleView, specText } from "../../lab/rules/view.ts";
 import { HOOK_NAMES } from "../../userland/net/nft/parse/hook.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Edit } from "../listers/edit.ts";
@@ -37,7 +37,16 @@ import {
   USELESS,
   withControl,
 } from "./correction.ts";
-import { callersOf, hookOf, includes, isContradictory, isFinal, isUseless, siblingsOf } from "./flaws.ts";
+import {
+  callersOf,
+  chainKey,
+  hookOf,
+  includes,
+  isContradictory,
+  isFinal,
+  isUseless,
+  siblingsOf,
+} from "./flaws.ts";
 import { isOfFamily, missedClauses, type SeenPacket } from "./packets.ts";
 
 /** Returns the edit that moves a rule before another, or to the end of a chain. */
@@ -124,6 +133,18 @@ function shadowed(config: Configuration, setting: ListedSetting, packet: SeenPac
   if (!isException && between.some((one) => screensClients(one.rule!)))
     return [moved(first, endOf(rule), `hides \`${setting.text}\``, likelihood)];
   return [moved(setting, first.rule!, `comes too late, because \`${first.text}\` decides first`, likelihood)];
+}
+
+/** The orchestrator's rule has decided about NAT. It cannot move, so the user's own goes in front of it. */
+function behindManaged(config: Configuration, setting: ListedSetting, { visits }: SeenPacket): Edit[] {
+  const rule = setting.rule!;
+  if (rule.stage !== "nat" || visits?.has(rule.origin.rule!)) return [];
+  const last = everyRule(rule.ns).findLast(
+    (one) => chainKey(one) === chainKey(rule) && visits?.has(one.origin.rule!),
+  );
+  if (last === undefined || siblingsOf(config, rule).some((one) => isSameRule(last, one.rule))) return [];
+  const likelihood = { cost: COSTS.useless, doubt: "the rule may be meant only for other traffic" };
+  return [moved(setting, last, `comes too late, because \`${specText(last)}\` decides first`, likelihood)];
 }
 
 const hasDropPolicy = ({ origin }: RuleView): boolean =>
@@ -291,6 +312,7 @@ const misplacedRules = atSettings(({ config }, setting, packet) => {
   if (rule.stage === "filter" ? packet.drop === undefined : rule.stage === "nat" && packet.isReply) return [];
   return [
     ...shadowed(config, setting, packet),
+    ...behindManaged(config, setting, packet),
     ...atOtherHook(setting, packet),
     ...withControl(setting, inOtherChain(config, setting, packet)),
   ];

@@ -108,7 +108,15 @@ function isWritten(lab: Lab, rule: RuleView): boolean {
   );
 }
 
-export const ruleSettings = (lab: Lab, ns: NetNs): ListedSetting[] =>
-  everyRule(ns)
-    .filter((rule) => isChangeable(rule) && !isWritten(lab, rule))
+const matchesText = (rule: RuleView): string => specText(rule).split(" -j ")[0];
+
+export function ruleSettings(lab: Lab, ns: NetNs): ListedSetting[] {
+  const all = everyRule(ns);
+  // Docker writes SNAT only in place of MASQUERADE.
+  const isSecond = (rule: RuleView): boolean =>
+    rule.action === "SNAT" &&
+    all.some((one) => one.action === "MASQUERADE" && matchesText(one) === matchesText(rule));
+  return all
+    .filter((rule) => isChangeable(rule) && (!isWritten(lab, rule) || isSecond(rule)))
     .map(ruleSetting);
+}
