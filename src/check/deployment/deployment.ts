@@ -18,6 +18,8 @@ export interface Member extends NodeAddresses {
   readonly isManager: boolean;
   /** `absent` if the network stopped its join, and `lost` if the control plane does not hear from it. */
   readonly state: "ready" | "lost" | "absent";
+  /** The int32 address that such a join has called, unless it gave a name. */
+  readonly called?: number | undefined;
   /** An int32 address that it must keep in every layout, and at which the other members with such an address call it. */
   readonly fixedAddress?: number;
   /** Why it must join again although it keeps its addresses, as a sentence without a full stop. */

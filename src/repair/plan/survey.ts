@@ -7,14 +7,14 @@ import type { Focus } from "../../check/duties/focus.ts";
 import { assumptionsOf } from "../../check/verdict/assumptions.ts";
 import { checkLab, type LabCheck } from "../../check/verdict/check-lab.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
-import { distinctFaults, type Fault, fault } from "../../inspect/failure/failure.ts";
+import { distinctFaults, type Fault, fault, isKnown } from "../../inspect/failure/failure.ts";
 import { ownRemedies } from "../../inspect/failure/machine-owner.ts";
 import { localFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Assumption, judge } from "../../lab/verdict.ts";
-import { causesOfRequest, type Wanted } from "../../search/request.ts";
+import { causesOfRequest, lossesOfRequest, type Wanted } from "../../search/request.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Problem } from "../design/designs.ts";
 import { portLabel } from "../design/flows.ts";
@@ -66,19 +66,22 @@ function entranceFault(lab: Lab, { from, to, protocol, address, port }: Flow): F
 }
 
 /** Returns the mistakes that keep a machine from a manager. Without one, only a design can help. */
-function joinFaults(lab: Lab, name: string): Fault[] {
+function joinFaults(lab: Lab, { name, called }: Member): Fault[] {
   const { isOn, hostNs: from } = lab.machine(name);
   const manager = lab.orchestrators.nodes().find(({ isManager }) => isManager);
   const ports = lab.orchestrators.controlPorts.filter(
     ({ port, usedBy }) => isOn && usedBy && manager?.controlPorts.includes(`${port}/tcp`),
   );
-  const wanted = ports.map(
-    ({ port }): Wanted => ({ from, protocol: "tcp", address: manager!.address, port }),
-  );
-  const found = mistakesOf(lab, wanted);
-  return found.length > 0
-    ? found
-    : [fault("node-address", objectAt(name, "node-address"), `The join of ${name} did not reach a manager`)];
+  const callsTo = (address?: number): Wanted[] =>
+    ports.map(({ port }) => ({ from, protocol: "tcp", address: address ?? manager!.address, port }));
+  const found = mistakesOf(lab, callsTo());
+  if (found.length > 0) return found;
+  const reasons = lossesOfRequest(lab, callsTo(called), ({ suspicion }) => suspicion).filter(isKnown);
+  const message = [
+    `The join of ${name} did not reach a manager`,
+    ...reasons.slice(0, 1).map((one) => one.message),
+  ];
+  return [fault("node-address", objectAt(name, "node-address"), message.join(". "))];
 }
 
 /** Adds the faults that no probe of a running node shows. A join that the network stopped is such a fault, and no doubt. */
@@ -92,10 +95,10 @@ export function withIntent(
   const absent = (deployment?.members ?? []).filter(
     ({ name, state }) => state === "absent" && !check.nodes.includes(name),
   );
-  const joins = absent.flatMap(({ name }) =>
-    joinFaults(lab, name).map(
+  const joins = absent.flatMap((member) =>
+    joinFaults(lab, member).map(
       (cause): Finding => ({
-        ends: [name],
+        ends: [member.name],
         problem: "it is not in the cluster",
         cause,
         duty: "control",

@@ -75,10 +75,14 @@ function absentMember({ lab, replica }: SwarmState, join: StoppedJoin, manager: 
     return host === undefined ? undefined : (parseIp(host) ?? own.find(({ dev }) => dev.name === host)?.addr);
   };
   const address = addressOf("--advertise-addr") ?? routeTo(hostNs, manager)?.source ?? own[0]?.addr ?? 0;
+  const target = join.argv.findLast(
+    (word, i) => !word.startsWith("-") && !/^--[\w-]+$/.test(join.argv[i - 1]),
+  );
   return {
     name: join.machine,
     isManager: flagValue(join.argv, "--token") === replica.cluster?.joinTokens.manager,
     state: "absent",
+    called: parseIp(target?.replace(/:\d+$/, "") ?? "") ?? undefined,
     address,
     dataPath: addressOf("--data-path-addr") ?? address,
   };
