@@ -3,7 +3,7 @@
 import { NF_INET_FORWARD, NF_INET_LOCAL_IN } from "../../engine/core/hooks.ts";
 import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { ipNumber, ipOfNumber, prefixSpan } from "../../engine/wire/ip-number.ts";
-import { type Attachment, addressesIn, isPrivate, subnetText } from "../../lab/network/underlay.ts";
+import { type Attachment, addressesIn, entryOf, isPrivate, subnetText } from "../../lab/network/underlay.ts";
 import { PRIVATE_PORTS } from "../../lab/network/wire-packet.ts";
 import { discards, letsPass } from "../../lab/rules/action.ts";
 import { prefixOfSpan } from "../../lab/rules/clause.ts";
@@ -55,7 +55,8 @@ function offersOf({ packets, request, wire }: Failure, rules: readonly RuleView[
   const isReached = (rule: RuleView): boolean =>
     matched.some(({ origin }) => origin.rule === rule.origin.rule) &&
     !jumpsTo(packets[0].path, rule).some((jump) => maySelectClients(jump) || tests(jump, "in"));
-  const input = (rule: RuleView) => request.hops.find((hop) => isIn(hop, rule.ns))?.interfaces[0];
+  const input = ({ ns }: RuleView) =>
+    request.hops.flatMap((hop) => (isIn(hop, ns) ? entryOf(ns, hop) : []))[0];
   return rules.filter(
     (rule) =>
       rule.action === "ACCEPT" &&

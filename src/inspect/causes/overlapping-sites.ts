@@ -9,6 +9,7 @@ import {
   type Attachment,
   applianceOn,
   contains,
+  entryOf,
   interfacesWith,
   isRouter,
   isTunnelDevice,
@@ -118,8 +119,7 @@ function unmappedAliasFault(failure: Failure, { client, later, twin }: Crossing)
       addr === ipAdd(subnet, daddr - alias) && segmentOf(lab, dev) === segmentOf(lab, twin.dev),
   );
   const isServed = server && listensAt(lab, server, connection.protocol, connection.dport);
-  const input =
-    hop.interfaces.flatMap((name) => ns.device(name) ?? []).find(isTunnelDevice)?.name ?? hop.interfaces[0];
+  const input = entryOf(ns, hop);
   const hasRule = rulesOf(ns, "nat").some((rule) => lists(rule, { dst: daddr }));
   if (!isServed || hasRule || alias === subnet || matchingRoute(ns, daddr)?.prefixLen) return null;
   const [from, to] = [subnetText({ ...twin, addr: alias }), subnetText(twin)];

@@ -2,7 +2,7 @@
 
 import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { isTunnelDevice, namespaceOf } from "../../lab/network/underlay.ts";
+import { entryOf, namespaceOf } from "../../lab/network/underlay.ts";
 import { placeText } from "../../util/place-text.ts";
 import { bypassed, catchAllFault, changesDestination, wrongSourceText } from "../causes/nat.ts";
 import type { Failure } from "../failure/failure.ts";
@@ -16,10 +16,7 @@ function strayText({ lab, request, journey, machine, connection }: Failure, gate
   const [arrival, departure] = [plain.at(-1), journey.hops.find((hop) => hop.netns === "host")];
   const isAway = machine === connection.at.machine || plain.every((hop) => hop.machine !== machine);
   if (arrival === undefined || departure?.machine !== arrival.machine || !isAway) return null;
-  const devices = arrival.interfaces.flatMap(
-    (name) => namespaceOf(lab, arrival.machine, "host")?.device(name) ?? [],
-  );
-  const entry = devices.findLast(isTunnelDevice)?.name ?? arrival.interfaces[0];
+  const entry = entryOf(namespaceOf(lab, arrival.machine, "host"), arrival);
   if (departure.interfaces.includes(entry)) return null;
   return `the reply bypasses it: ${arrival.machine} receives the request on ${entry}, but routes the reply through ${departure.interfaces.at(-1)}`;
 }

@@ -5,6 +5,7 @@ import { transitOf } from "../../engine/trace/hops.ts";
 import type { Headers, Hop, Journey } from "../../engine/trace/journey.ts";
 import { formatIp, ipFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { entryOf } from "../../lab/network/underlay.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
 import { ruleAt, rulesOf } from "../../lab/rules/view.ts";
 
@@ -19,7 +20,7 @@ export const outerHops = ({ hops }: Journey): Hop[] =>
 export function dnatTargets(ns: NetNs, hop: Hop, protocol: string): string[] {
   const { saddr: src, daddr: dst } = hop.before;
   const number = protocol === "udp" ? IPPROTO_UDP : IPPROTO_TCP;
-  const packet = { src, dst, dport: hop.before.dport ?? 0, protocol: number, in: hop.interfaces[0] ?? "" };
+  const packet = { src, dst, dport: hop.before.dport ?? 0, protocol: number, in: entryOf(ns, hop) };
   return rulesOf(ns, "nat", ipFamily(dst))
     .filter((rule) => rule.action === "DNAT" && tests(rule, "dport") && mayMatch(rule, packet))
     .flatMap(({ nat }) => (nat?.minAddr ? formatIp(nat.minAddr) : []));

@@ -1,7 +1,9 @@
 /** The network namespaces that stand for hosts: those of `ip netns`, and the containers that configure their own network. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { xfrmPolicyDump } from "../../engine/ctl/xfrm.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
+import { XFRM_POLICY_FWD } from "../../engine/xfrm/xfrm-policy.ts";
 import type { Lab, LabSpec } from "../lab.ts";
 import {
   type Attachment,
@@ -10,6 +12,7 @@ import {
   contains,
   forwardingName,
   isRouter,
+  isTunnelDevice,
   ownerOf,
 } from "./underlay.ts";
 
@@ -56,6 +59,18 @@ export function actsAsRouter(lab: Lab, ns: NetNs): boolean {
     ? hasLinks || ns.sysctl.get(forwardingName(0)) === "1"
     : hasLinks && isContainerHost(lab, ns);
 }
+
+export const isIpsecGateway = (ns: NetNs): boolean =>
+  xfrmPolicyDump(ns).some(({ spec }) => spec.dir === XFRM_POLICY_FWD);
+
+/**
+ * Reports whether a namespace is a right next hop, once a route or a packet leads to it. A tunnel then counts as a link.
+ * Otherwise its end may be a mere client of a VPN, through which no fix must route.
+ */
+export const joinsLinks = (lab: Lab, ns: NetNs): boolean =>
+  actsAsRouter(lab, ns) ||
+  isIpsecGateway(ns) ||
+  ns.devices().some((dev) => dev.isUp && isTunnelDevice(dev) && !lab.orchestrators.isInternalDevice(dev));
 
 /** Returns the named namespace that a bare name stands for. A machine's name comes first, and it must be unique. */
 export function namedHost(lab: Lab, name: string): NetNs | undefined {

@@ -16,6 +16,7 @@ import { mtuRemoval, policyRuleSpec, rerouting } from "../../inspect/fix/route-e
 import type { CauseCode } from "../../inspect/types.ts";
 import { isBalancer } from "../../lab/inventory.ts";
 import { nicName } from "../../lab/lab.ts";
+import { joinsLinks } from "../../lab/network/named-hosts.ts";
 import {
   type Attachment,
   addressesIn,
@@ -90,7 +91,8 @@ function routeEdits(site: Site, route: FibAlias): Edit[] {
   });
   const via = interfacesWith(lab, gateway).find((one) => one.dev.ns !== ns);
   const isForwarded =
-    via !== undefined && (isRouter(lab, via.machine) || lab.orchestrators.isInternalDevice(via.dev));
+    via !== undefined &&
+    (joinsLinks(lab, via.dev.ns.kernel.initNs) || lab.orchestrators.isInternalDevice(via.dev));
   const hidesAnother =
     table !== RT_TABLE_MAIN ||
     matchingRoutes(ns, dst, table).some((one) => one !== route && one.prefixLen <= prefixLen);

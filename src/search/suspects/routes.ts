@@ -1,7 +1,9 @@
 /** The routing decisions on a packet's way: policy rules, routes, and a request and a reply that take different ways. */
 
+import { IFF_NOARP } from "../../engine/core/net-device.ts";
 import { ruleDump } from "../../engine/ctl/rule.ts";
 import { RT_TABLE_DEFAULT } from "../../engine/inet/fib.ts";
+import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop, RouteDecision } from "../../engine/trace/journey.ts";
 import { formatIp, formatIpPrefix, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { changesDestination } from "../../inspect/causes/nat.ts";
@@ -13,6 +15,7 @@ import {
   type Attachment,
   attachmentsLike,
   contains,
+  entryOf,
   hopText,
   interfacesWith,
   isPrivate,
@@ -143,27 +146,26 @@ function isDroppedOnDetour({ trail: { request, reply }, hop }: Visit): boolean {
 interface WayBack {
   readonly arrival: Hop;
   readonly own: Attachment;
-  readonly previous: Attachment;
+  readonly previous: Pick<Attachment, "machine" | "addr">;
   readonly taken: RouteDecision;
 }
 
 /** Returns the way to that neighbour, if the visiting packet leaves for another one. */
 function missedWayBack({ lab, trail, hop, ns, isReply, address }: Visit): WayBack | undefined {
-  const hops = (isReply ? trail.request : trail.reply)?.hops ?? [];
+  // The two ends of a tunnel are neighbours.
+  const hops = (isReply ? trail.request : trail.reply)?.hops.filter((one) => !transitOf(one)) ?? [];
   const index = hops.findIndex(({ machine }) => machine === hop.machine);
   const taken = routeOf(hop);
-  if (hop.netns !== "host" || index < 1 || taken?.hopAddr === undefined || taken.dev === "lo")
-    return undefined;
-  // The interface that a tunnel's packet arrives on says nothing about the way back of the packet inside.
-  const isHandshake = hop.decisions[0]?.kind === "tunnel" && hop === trail.reply!.hops[0];
-  if (!isHandshake && hops[index].decisions.some(({ kind }) => kind === "tunnel")) return undefined;
-  const own = attachmentsLike(ns, address).find(({ dev }) => dev.name === hops[index].interfaces[0]);
-  const previous = underlayOf(lab, address).find(
-    ({ machine, addr }) => machine === hops[index - 1].machine && own !== undefined && contains(own, addr),
-  );
-  if (own === undefined || previous === undefined) return undefined;
-  const isTaken = interfacesWith(lab, taken.hopAddr).some(({ dev }) => dev === previous.dev);
-  return isTaken ? undefined : { arrival: hops[index], own, previous, taken };
+  if (hop.netns !== "host" || transitOf(hop) || index < 1 || taken?.hopAddr === undefined) return undefined;
+  const [{ machine }, arrival] = hops.slice(index - 1);
+  const own = attachmentsLike(ns, address).find(({ dev }) => dev.name === entryOf(ns, arrival));
+  if (own === undefined || taken.dev === "lo") return undefined;
+  // A route into a tunnel without ARP needs no gateway.
+  if ((own.dev.flags & IFF_NOARP) !== 0)
+    return taken.dev === own.dev.name ? undefined : { arrival, own, previous: { machine, addr: 0 }, taken };
+  const previous = underlayOf(lab, address).find((one) => one.machine === machine && contains(own, one.addr));
+  const isTaken = interfacesWith(lab, taken.hopAddr).some(({ dev }) => dev === previous?.dev);
+  return previous === undefined || isTaken ? undefined : { arrival, own, previous, taken };
 }
 
 /** Returns the route of the visiting packet, and the remedies that lead it along `back` instead. */

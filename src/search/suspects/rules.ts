@@ -5,7 +5,14 @@ import { formatIp, type IpAddr } from "../../engine/wire/ip-address.ts";
 import { dnatTargets } from "../../inspect/failure/nat-rules.ts";
 import { ruleObject } from "../../inspect/failure/object.ts";
 import { deletion, insertion } from "../../inspect/fix/rule-edits.ts";
-import { hostSideOf, interfacesWith, isPrivate, ownerOf, subnetText } from "../../lab/network/underlay.ts";
+import {
+  entryOf,
+  hostSideOf,
+  interfacesWith,
+  isPrivate,
+  ownerOf,
+  subnetText,
+} from "../../lab/network/underlay.ts";
 import { type RuleAction, translates } from "../../lab/rules/action.ts";
 import { tests } from "../../lab/rules/conditions.ts";
 import { isSourceNat, positionText, type RuleView, rulesAt, specText } from "../../lab/rules/view.ts";
@@ -66,7 +73,7 @@ function ruleSuspect(visit: Visit, rule: RuleView): Suspect[] {
     const predicate = `redirects the request for ${hop.before.dst} to ${hop.after.dst}, by ${by}`;
     // A rule for every interface and destination is meant for the host's own addresses.
     const isCatchAll = rule.hook === NF_INET_PRE_ROUTING && !tests(rule, "in", "dst");
-    const entry = visit.ns.device(hop.interfaces[0]);
+    const entry = visit.ns.device(entryOf(visit.ns, hop));
     const undo =
       isCatchAll && entry
         ? insertion(rule, { input: (entry.master ?? entry).name, kind: "routed" }, "RETURN")
