@@ -60,6 +60,14 @@ function references(options: readonly Option[], commands: readonly Command[]): s
   });
 }
 
+/** Returns the example at the end of a command's `--help` as a block. */
+function exampleOf(command: Command): string[] {
+  let help = "";
+  command.configureOutput({ writeOut: (text) => void (help += text) }).outputHelp();
+  const [, example] = help.split(/^Examples?:\n/m);
+  return example === undefined ? [] : [`\`\`\`sh\n${example.replace(/^ {2}/gm, "").trim()}\n\`\`\``];
+}
+
 function section(
   command: Command,
   commands: readonly Command[],
@@ -88,6 +96,7 @@ function section(
     code(`meshwire ${usage.join(" ")}`),
     // The page of results has the exit statuses.
     sentence(command.description().replace(/ The exit status is .*/, "")),
+    ...exampleOf(command),
     ...(rows.length > 0 ? [optionTable(rows)] : []),
     ...references(repeated, commands),
     ...(names.length > 0 ? [`[Shared options](#shared-options): ${names.join(", ")}.`] : []),
