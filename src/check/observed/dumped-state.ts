@@ -14,7 +14,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { namespacesOf, placeOf } from "../../lab/network/underlay.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 import type { Finding } from "../duties/finding.ts";
-import { probeDoubts } from "./observations.ts";
+import { probeDoubts, serverDoubt } from "./observations.ts";
 
 /** Entries expire all the time, so a table that overflows is seldom exactly at its limit. */
 const FULL = 0.99;
@@ -142,6 +142,7 @@ export function dumpedStateOn(
   return {
     doubts: [
       ...crowded.filter(isFull).map(doubtOf),
+      ...requests.flatMap((one) => serverDoubt(lab, one)).slice(0, 1),
       ...probeDoubts(
         lab,
         places.map(({ kernel }) => kernel.name),

@@ -1,10 +1,12 @@
 /** Joins what was observed on the real nodes with the result of the emulation. */
 
+import type { Journey } from "../../engine/trace/journey.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
 import { fault } from "../../inspect/failure/failure.ts";
 import { causeKey, pathFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt, objectId } from "../../inspect/failure/object.ts";
+import type { Observation } from "../../lab/import/probes.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Doubt, guessed, skipped } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
@@ -29,6 +31,7 @@ import { COLLECT_PROBES, commonEnd, DESCRIBE, probeText } from "./wording.ts";
 
 function dutyOf({ observation: { role }, outer }: Comparison): Duty {
   if (role === "gossip") return "control";
+  if (role === "server") return "published-ports";
   return role === "overlay" && outer?.proto === IPPROTO_ESP ? "encryption" : role;
 }
 
@@ -212,10 +215,32 @@ export function coverageOf(lab: Lab, clusters: readonly CheckResult[]): { observ
   return { observed: { probedBy, untested } };
 }
 
+/** Returns the real probe of `collect --to` that has repeated a request from the same machine. */
+export function serverProbeOf(lab: Lab, { hops: [first], packet }: Journey): Observation | undefined {
+  const { daddr, dport } = first.before;
+  const isSame = ({ role, address, port }: Observation): boolean =>
+    role === "server" && packet.protocol === "tcp" && address === daddr && port === dport;
+  return observedIn(lab).runs.get(first.machine)?.observations.find(isSame);
+}
+
+/** Returns a doubt if a request arrives in the lab, but its real probe has failed. */
+export function serverDoubt(lab: Lab, request: Journey): Doubt | [] {
+  const probe = request.fate.kind === "arrived" ? serverProbeOf(lab, request) : undefined;
+  if (probe === undefined || (probe.answered > 0 && !probe.isRefused)) return [];
+  const { address, port, isRefused } = probe;
+  return guessed(
+    `the real probe of ${formatIpPort(address, port)} from ${request.hops[0].machine} ${isRefused ? "was refused" : "got no reply"}, so the network outside the dumps blocks it`,
+    `open ${port}/tcp in each security group, firewall and router on that path, and probe again`,
+  );
+}
+
 /** Returns a doubt for each fault that real probes have met between the machines of a request. */
 export const probeDoubts = (lab: Lab, machines: readonly string[]): Doubt[] =>
   faultsOutside(observedIn(lab))
     .map((losses) => losses.filter(({ from, to }) => machines.includes(from) && machines.includes(to)))
+    .map((losses) =>
+      losses.filter(({ lost }) => lost.some(({ observation }) => observation.role !== "server")),
+    )
     .filter(({ length }) => length > 0)
     .map((losses) =>
       guessed(

@@ -1,6 +1,16 @@
 /** Defines `meshwire collect`. */
 import type { Command } from "commander";
+import type { CollectPart } from "../../lab/import/collect-script.ts";
 import { type CommandContext, withExample } from "./common.ts";
+
+async function probeOf(to: string): Promise<CollectPart> {
+  const { parseIp } = await import("../../engine/wire/ip-address.ts");
+  const { serverProbe } = await import("../../lab/import/collect-script.ts");
+  const { failUsage, parseDestination } = await import("../../questions/ends.ts");
+  const { host, port, protocol } = parseDestination(to);
+  if (protocol === "udp") failUsage(`--to ${to}: a probe needs a TCP port, because UDP has no handshake`);
+  return serverProbe(parseIp(host) ?? failUsage(`--to ${to}: give the server's address, not its name`), port);
+}
 
 export function addCollect(program: Command, context: CommandContext): void {
   withExample(program.command("collect"), "| ssh server sudo sh > server.dump")
@@ -12,14 +22,13 @@ export function addCollect(program: Command, context: CommandContext): void {
       "--probe",
       "also send test packets to the cluster's other nodes, so that `check` finds faults between them",
     )
-    .action(async ({ probe }: { probe?: boolean }) => {
+    .option("--to <address:port>", "as --probe, and also test a TCP connection to this server")
+    .action(async ({ probe, to }: { probe?: boolean; to?: string }) => {
       const { ORCHESTRATORS } = await import("../../lab/registry.ts");
       const { collectScript } = await import("../../lab/import/collect-script.ts");
+      const parts = ORCHESTRATORS.map(({ dumps }) => dumps);
       context.terminal.out(
-        collectScript(
-          ORCHESTRATORS.map(({ dumps }) => dumps),
-          probe,
-        ),
+        to === undefined ? collectScript(parts, probe) : collectScript([...parts, await probeOf(to)], true),
       );
     });
 }

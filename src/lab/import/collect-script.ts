@@ -1,4 +1,6 @@
 /** The read-only shell script that dumps the network state of a real node. */
+
+import { formatIp, type IpAddr } from "../../engine/wire/ip-address.ts";
 import { DUMP_VERSION, HOST_NETNS } from "./dump.ts";
 import { probeFunctions } from "./probe-script.ts";
 import { KERNEL_MESSAGES } from "./state/past-drops.ts";
@@ -17,6 +19,13 @@ export interface CollectPart {
 
 const PROBE_NOTICE = `
 # It then sends pings, TCP handshakes and single datagrams to the other nodes of its cluster, for at most 40 s.`;
+
+/** Returns the part that also probes a TCP port from the host namespace. */
+export const serverProbe = (address: IpAddr, port: number): CollectPart => ({
+  script: "",
+  probeTargets: `# It also opens one TCP connection, without data, to the server of --to.
+echo "server ${HOST_NETNS} ${formatIp(address)} ${port}"`,
+});
 
 /** Returns a POSIX shell script. It must run as root and writes the dump to standard output. */
 export const collectScript = (parts: readonly CollectPart[], withProbes = false): string => `#!/bin/sh

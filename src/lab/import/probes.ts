@@ -18,7 +18,8 @@ export const PROBES_VERSION = "1";
 /** The length of the one fast series of pings to each peer. All others are shorter. */
 export const BURST_PINGS = 200;
 
-const ROLES = ["control", "api", "gossip", "overlay", "full-size"] as const;
+/** `server` is the address of `collect --to`. The others are a cluster's. */
+const ROLES = ["control", "api", "gossip", "overlay", "full-size", "server"] as const;
 const MIN_PING_BYTES = 28;
 
 export interface Target {

@@ -193,7 +193,7 @@ test("a slow command gets its account", () => {
     account: [{ kind: "rate", share: 1, machine: "", label: "", cause: LONG }],
   } as const;
   expect(textOf({ ...WORKS, time })).toMatch(
-    /\n\nIts connections took 100 s. That time went to:\n 100% ( word)+\n {6}( word)+\n$/,
+    /\n\nIts connections took 100 s. That time went to:\n 100% ( word)+\n {6}( word)+\nIf the real/,
   );
 });
 
@@ -205,7 +205,21 @@ test.each([undefined, {}])("a pass speaks of dumps only if a machine has one: %j
   expect(text).toContain(imported ? "<green>The dumped rules" : "<green>The command works.");
 });
 
-test("a pass ends with what it needs from a real network", () => {
+test("a pass lists what it needs from a real network", () => {
   const dependencies: Explanation["dependencies"] = [{ kind: "icmp", place: "b", message: "It needs ICMP." }];
-  expect(textOf({ ...WORKS, dependencies })).toMatch(/still break it:\n {2}- It needs ICMP\.\n$/);
+  expect(textOf({ ...WORKS, dependencies })).toMatch(/still break it:\n {2}- It needs ICMP\.\nIf the real/);
+});
+
+test.each<[Partial<Explanation>, boolean, RegExp]>([
+  [{}, false, /ask again:\n {2}meshwire collect --probe\n$/],
+  [{ unprobed: "[fd00::1]:80" }, false, /\n {2}meshwire collect --probe --to \[fd00::1\]:80\n$/],
+  [
+    { unprobed: "10.0.0.1:80", assumedPorts: ["4789/udp"] },
+    false,
+    /blocks 80\/tcp,\s+4789\/udp\.\nIf the real/,
+  ],
+  [{ unprobed: "10.0.0.1:80" }, true, /collect --probe --to 10.0.0.1:80\n$/],
+  [{}, true, /`meshwire trace`\.\n$/],
+])("a pass with %j leads to the real machines; with dumps: %s", (fields, hasDumps, end) => {
+  expect(textOf({ ...WORKS, ...fields }, hasDumps)).toMatch(end);
 });
