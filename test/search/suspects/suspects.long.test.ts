@@ -205,7 +205,7 @@ test.each<[name: string, ranks: string, find: Finder, lines: string[], to?: stri
   ],
   [
     "a reply beside the request's tunnel",
-    "",
+    "unusual+routine",
     otherWayBack,
     [
       "app$ ip link add t0 up type ipip remote 10.2.0.10; ip route add 10.6.0.1 dev t0 src 10.1.0.10; ip route replace default via 10.1.0.2",
