@@ -21,22 +21,25 @@ const MAX_ROWS = 30;
 const ROW_PX = 36;
 const INDENT_PX = 10;
 /** Plot estimates the width of a text for a narrower font than most systems have. */
-const EM_PX = 13;
+const EM_PX = 15.5;
+/** A narrower plot has the details only in its tooltips. */
+const DETAIL_PX = 600;
 
 /** Each name stands above its bar, so that both have the whole width of a phone. */
 function waterfall(request: Request, width: number): Plot.PlotOptions {
   const hops = [{ ...request, depth: -1, startMs: 0 }, ...request.spans.slice(0, MAX_ROWS)];
   const rows = hops.map((hop, i) => {
     const [name, server, ms, detail] = spanCells(hop);
-    const text = `${name.trim()}: ${ms} ms${detail && ` (${detail})`}`;
+    const brief = `${name.trim()}: ${ms} ms`;
+    const full = detail === "" ? brief : `${brief} (${detail})`;
     return {
       y: i * ROW_PX,
       x1: hop.startMs,
       x2: hop.startMs + hop.ms,
       stroke: LEGEND[hop.crosses ? 1 : 0][1],
       indent: Math.min((hop.depth + 1) * INDENT_PX, width / 4),
-      text,
-      title: `${text}, on ${server}`,
+      text: width < DETAIL_PX ? brief : full,
+      title: `${full}, on ${server}`,
     };
   });
   const bar = { y: "y", x1: "x1", x2: "x2", stroke: "stroke", title: "title" };
@@ -59,7 +62,7 @@ function waterfall(request: Request, width: number): Plot.PlotOptions {
           dx,
           dy: 11,
           frameAnchor: "left",
-          textOverflow: "ellipsis",
+          textOverflow: "ellipsis-start",
           lineWidth: (width - dx) / EM_PX,
         }),
       ),
