@@ -28,6 +28,11 @@ export class Keys {
     this.events = events;
   }
 
+  /** The keys that wait for the next prompt. */
+  get pending(): string {
+    return this.buffered;
+  }
+
   /** Starts buffering keys. */
   hold(): void {
     this.isBuffering = true;

@@ -17,6 +17,7 @@ import {
   isOlder,
   isResolution,
 } from "../inspect/failure/connections.ts";
+import { omittedBytes } from "../inspect/failure/omitted.ts";
 import { isDuplicate, type MarkedPacket, markPackets, type Verdict } from "../inspect/failure/outcome.ts";
 import { connectionSymptom } from "../inspect/failure/symptom.ts";
 import type { CommandResult } from "../lab/file/command-result.ts";
@@ -36,6 +37,8 @@ const MAX_FRAMES = 10_000;
 /** A long conversation keeps this many packets from its start and from its end. */
 const HEAD_PACKETS = 400;
 const TAIL_PACKETS = 100;
+/** A streamed capture holds at least this many packets from the start of a conversation. */
+const STREAMED_HEAD = 64;
 /** The number of connections that {@link diagnoseStrays} examines. */
 const MAX_DIAGNOSES = 30;
 
@@ -213,15 +216,18 @@ class CaptureWriter {
 
   write(all: readonly Analysis[]): { packets: Packet[]; connections: Connection[]; frames: KeptFrame[] } {
     const included = all.filter((one) => this.selected.get(one)!.length > 0);
-    const entries = included.flatMap((analysis) =>
-      this.selected.get(analysis)!.map((packet) => ({ packet, analysis })),
-    );
+    const entries = included.flatMap((analysis) => {
+      const selected = this.selected.get(analysis)!;
+      const gaps = this.gapsOf(analysis);
+      return selected.map((packet) => ({ packet, analysis, followsOmission: gaps.has(packet) }));
+    });
     const frames = this.framesOf(entries.map(({ packet }) => packet));
     const keyOf = (frame: number, packet: number) => (frame < 0 ? `uncaptured ${packet}` : frame);
     const rows = new Map(frames.map(({ index, packet }, row) => [keyOf(index, packet), row]));
-    const packets = entries.map(({ packet, analysis }, i) =>
-      this.packetOf(asShown(packet, analysis), (frame) => rows.get(keyOf(frame, i)) ?? -1),
-    );
+    const packets = entries.map(({ packet, analysis, followsOmission }, i) => ({
+      ...this.packetOf(asShown(packet, analysis), (frame) => rows.get(keyOf(frame, i)) ?? -1),
+      ...(followsOmission && { followsOmission }),
+    }));
     const indexes = new Map(entries.map(({ packet }, i) => [packet, i]));
     const isOmitted = ({ packets, verdict }: Analysis) => !indexes.has(packets[verdict.keyPacket]);
     const omitted = new Map(repeatedFailures(all).map((group) => [group[0], group.filter(isOmitted).length]));
@@ -230,6 +236,22 @@ class CaptureWriter {
       omittedRepeats: omitted.get(one) ?? 0,
     }));
     return { packets, connections, frames };
+  }
+
+  /** Reports whether a streamed capture may have omitted packets of a conversation. */
+  private isSample({ packets }: Analysis): boolean {
+    return this.recorder.omittedFrames > 0 && packets.length > STREAMED_HEAD;
+  }
+
+  /** Returns the packets before which the report or the capture has omitted others. Only TCP shows the latter exactly. */
+  private gapsOf(analysis: Analysis): Set<MarkedPacket> {
+    const { packets, conversation } = analysis;
+    const selected = new Set(this.selected.get(analysis));
+    const bytes = this.isSample(analysis) ? omittedBytes(packets) : null;
+    const isUnheld = (i: number) =>
+      bytes !== null &&
+      (conversation.protocol === "tcp" ? bytes[i] > 0 : i >= STREAMED_HEAD && packets[i].path.end !== null);
+    return new Set(packets.filter((_, i) => i > 0 && (!selected.has(packets[i - 1]) || isUnheld(i))));
   }
 
   private framesOf(packets: readonly MarkedPacket[]): KeptFrame[] {
@@ -258,6 +280,7 @@ class CaptureWriter {
     return {
       id: this.ids.get(path.trace.origin),
       isReply,
+      span: path.trace.origin.label ?? undefined,
       label: labelOf(this.recorder, packet),
       mark,
       journey,
@@ -278,7 +301,13 @@ class CaptureWriter {
     const packet = packets[verdict.keyPacket];
     const sent = selected.filter(({ isReply }) => !isReply).flatMap(({ path }) => path.stops);
     const path = [...new Set(sent.map((stop) => this.map.device(stop.at)))];
-    const facts = { connection: conversation, packets, outcome: verdict.outcome, packet };
+    const facts = {
+      connection: conversation,
+      packets,
+      outcome: verdict.outcome,
+      packet,
+      isSample: this.isSample(analysis),
+    };
     return {
       protocol,
       source,

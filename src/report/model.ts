@@ -53,6 +53,17 @@ export interface Report {
   readonly mismatches?: readonly Mismatch[];
   /** The report is that of `trace`, about its only command. */
   readonly isTrace?: true;
+  /** The hops of its requests. */
+  readonly spans?: readonly SpanRow[];
+}
+
+/** A hop of a request, in a lab with `calls`. */
+export interface SpanRow {
+  /** The `span` of its packets. */
+  readonly span: string;
+  /** As `trace` prints them: the indented hop, the server, the time and the detail. */
+  readonly cells: readonly string[];
+  readonly hasFailed: boolean;
 }
 
 /** The verdict of a run, as its exit status gives it. */
@@ -276,6 +287,10 @@ export interface Packet {
   /** `SYN`, `PSH ACK, 78 bytes`, `echo request` … */
   readonly label: string;
   readonly mark: PacketMark;
+  /** The comment of its frames in a lab with `calls`, such as `request 1: api > db:5432`. */
+  readonly span?: string | undefined;
+  /** The report lacks the packets of its connection just before it. */
+  readonly followsOmission?: boolean;
   /** The journey of the copy that got farthest. Its `replies` are empty: they are packets of the connection. */
   readonly journey: Journey;
   readonly steps: readonly Step[];

@@ -28,6 +28,7 @@ import {
   type ReportPage,
 } from "./model.ts";
 import { pageVerdict } from "./page-verdict.ts";
+import { spanRows } from "./span-rows.ts";
 
 const MAX_OUTPUT_CHARS = 4000;
 const UNCAPTURED = "outside the captures";
@@ -137,7 +138,15 @@ export function traceReport({ loaded, live: { lab } }: Subject, answer: Answer<T
       ? `The command ${ending}.`
       : `The trace is undecided. In the lab, the command ${ending}.`,
   );
-  return { ...reportHead(loaded!.labFile, lab), verdict, isTrace: true, commands, captures, findings };
+  return {
+    ...reportHead(loaded!.labFile, lab),
+    verdict,
+    isTrace: true,
+    spans: spanRows(trace.hops),
+    commands,
+    captures,
+    findings,
+  };
 }
 
 function commandOf(

@@ -2,7 +2,7 @@
 import type { Cause, FixCommand } from "../inspect/types.ts";
 import type { ExplainProgress, Explanation, Request } from "../questions/explain/types.ts";
 import type { Given } from "../questions/options.ts";
-import type { ReportCapture, ReportPage } from "../report/model.ts";
+import type { PageVerdict, ReportCapture, ReportPage, SpanRow } from "../report/model.ts";
 import type { LabSource, Work } from "./work.ts";
 
 /** An error in a lab file. */
@@ -17,7 +17,18 @@ export interface GuideCommand extends FixCommand {
   /** The index of the first line of its code block. */
   readonly block: number;
   readonly isRequest: boolean;
+  /** It does more than read the state. */
+  readonly isChange: boolean;
 }
+
+/** A parameter of the lab file, with the text of that file for each listed value, or else around any value. */
+export type LabParameter = { readonly name: string; readonly value: string } & (
+  | { readonly choices: readonly (readonly [value: string, text: string])[] }
+  | { readonly before: string; readonly after: string }
+);
+
+/** By terminal, the keys that wait for the end of its running command. */
+export type Typeahead = Readonly<Record<string, string>>;
 
 /** A command that sent requests, or that tried to. */
 export interface RequestSummary extends FixCommand {
@@ -36,6 +47,7 @@ export interface LiveView {
   /** The ID of the request, or -1. */
   readonly request: number;
   readonly capture: ReportCapture;
+  readonly spans: readonly SpanRow[];
 }
 
 export interface ClockState {
@@ -73,20 +85,24 @@ export interface HostProbe {
   readonly entrance: string | undefined;
   /** The port after NAT. */
   readonly socketPort: number;
-  /** Why its path may differ from the row, or "". */
-  readonly note: string;
 }
 
 export interface HostWalk {
   readonly row: PortRow;
+  readonly verdict: PageVerdict;
   readonly capture: ReportCapture;
+}
+
+/** The answer of `check` for dumps, or of `reach` for a rule file. Only a cluster has `check`, and a capture with its map. */
+export interface HostAnswer extends Pick<ReportPage, "verdict" | "check" | "captures"> {
+  /** The terminal's text about the causes and the fixes of hosts. */
+  readonly problems?: string;
 }
 
 /** What a machine can reach, grouped by destination. */
 export interface PortTable {
   readonly from: string;
-  /** From `outside`: the lines before and after the table. */
-  readonly answer?: readonly string[];
+  /** From `outside`: the lines after the table. */
   readonly coverage?: readonly string[];
   readonly notes: readonly string[];
   readonly groups: readonly {
@@ -98,7 +114,7 @@ export interface PortTable {
 
 export type PageMessage =
   | { readonly kind: "read"; readonly files: readonly File[]; readonly stitchOptions: Given }
-  | { readonly kind: "open"; readonly work: Work }
+  | { readonly kind: "open"; readonly work: Work; readonly typeahead: Typeahead }
   | { readonly kind: "keys"; readonly terminal: string; readonly keys: string }
   | { readonly kind: "resize"; readonly columns: number }
   /** Runs a command of the lab file, after those above it that are still due. An index past the end runs only those. */
@@ -111,7 +127,7 @@ export type PageMessage =
   | { readonly kind: "query-fix"; readonly request: number }
   | { readonly kind: "query-check" }
   | { readonly kind: "reach"; readonly from: string }
-  | { readonly kind: "host-ports"; readonly files: readonly HostFile[] }
+  | { readonly kind: "host-ports" | "host-check"; readonly files: readonly HostFile[] }
   | { readonly kind: "host-walk"; readonly files: readonly HostFile[]; readonly row: PortRow }
   | { readonly kind: "validate"; readonly lab: LabSource }
   | { readonly kind: "save-capture"; readonly name: string }
@@ -123,6 +139,7 @@ export type PageMessage =
 /** The state of a running lab. The worker sends the properties that change. */
 export interface LabStatus {
   readonly guide: readonly GuideCommand[];
+  readonly parameters: readonly LabParameter[];
   /** The names of the machines, then `lab`. Empty until the lab is built. */
   readonly terminals: readonly string[];
   readonly clock: ClockState;
@@ -153,8 +170,9 @@ export type WorkerMessage =
   | { readonly kind: "output"; readonly terminal: string; readonly text: string }
   /** A command that was not typed starts in this terminal. */
   | { readonly kind: "reveal"; readonly terminal: string }
-  | { readonly kind: "journal"; readonly journal: Work["journal"] }
+  | { readonly kind: "journal"; readonly journal: Work["journal"]; readonly typeahead: Typeahead }
   | ({ readonly kind: "walk" } & HostWalk)
+  | ({ readonly kind: "host-answer" } & HostAnswer)
   | { readonly kind: "notice"; readonly text: string }
   | { readonly kind: "file"; readonly name: string; readonly content: Uint8Array | string }
   | { readonly kind: "fix-query"; readonly request: number; readonly query: FixQuery }

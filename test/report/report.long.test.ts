@@ -238,3 +238,16 @@ lab$ wait 1s
   expect(packets.filter(({ label }) => label.includes("FIN"))).not.toEqual([]);
   expect(packets.filter(({ mark }) => mark !== "")).toEqual([]);
 });
+
+test("the loss of a long download is counted against all its packets, and the timeline marks what it omits", () => {
+  const lab = officesLab(["lab$ set middle loss=1%", "desk$ curl -s -o /dev/null 'web/data?size=3000000'"]);
+  const [whole, streamed] = [false, true].map((isStreamed) => reportOf(lab, isStreamed));
+  const figures = ({ findings }: Report) =>
+    findings[0].symptom.headline.replaceAll(",", "").match(/\d+/g)!.map(Number);
+  expect(streamed.findings[0].symptom.headline).toMatch(/^\d+ of about [\d,]+ packets were lost$/);
+  expect(figures(streamed)[0]).toBe(figures(whole)[0]);
+  expect(figures(streamed)[1] / figures(whole)[1]).toBeCloseTo(1, 0);
+  const omissions = ({ captures }: Report) => captures[0].packets.filter((one) => one.followsOmission).length;
+  expect(omissions(streamed)).toBeGreaterThan(omissions(whole));
+  expect(omissions(whole)).toBeGreaterThan(0);
+});

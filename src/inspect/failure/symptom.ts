@@ -11,10 +11,14 @@ import { TUNNEL_TYPES } from "../../engine/trace/tunnels.ts";
 import { placeText } from "../../util/place-text.ts";
 import type { Symptom } from "../types.ts";
 import type { Failure } from "./failure.ts";
+import { omittedPackets } from "./omitted.ts";
 import { isBroken, type MarkedPacket, wasLost } from "./outcome.ts";
 
 /** A failed connection, with the packet that shows the failure and its journey. */
-type Facts = Pick<Failure, "connection" | "packets" | "outcome" | "packet" | "journey">;
+type Facts = Pick<Failure, "connection" | "packets" | "outcome" | "packet" | "journey"> & {
+  /** The capture may have omitted some of its packets. */
+  readonly isSample?: boolean;
+};
 
 export const capitalize = (text: string): string => `${text[0].toUpperCase()}${text.slice(1)}`;
 
@@ -95,12 +99,33 @@ function headlineOf(
 }
 
 /** Describes a connection that worked despite packet loss. */
-function lossSymptom({ connection, packets, journey }: Facts, drop: PacketDrop): Symptom {
-  const lost = packets.filter((packet) => wasLost(packet) && packet.mark !== "icmp error").length;
-  const retransmitted = connection.protocol === "tcp" ? " and had to be retransmitted" : "";
+function lossSymptom({ connection, packets, journey, isSample }: Facts, drop: PacketDrop): Symptom {
+  const lost = packets.filter((packet) => wasLost(packet) && packet.mark !== "icmp error");
+  const count = (n: number, maximumSignificantDigits = 21) =>
+    n.toLocaleString("en-US", { maximumSignificantDigits });
+  const isTcp = connection.protocol === "tcp";
+  const acks = lost.filter(
+    ({ summary }) => summary.tcp?.dataBytes === 0 && !/[SFR]/.test(summary.tcp.flags),
+  ).length;
+  const omitted = omittedPackets(packets);
+  const total =
+    omitted > 0
+      ? `about ${count(packets.length + omitted, 2)}`
+      : `${isSample && !isTcp ? "at least " : ""}${count(packets.length)}`;
+  const sentences = [
+    `${lost.length > 1 ? "The first" : "It"} was dropped at ${placeText(journey.fate)}: ${drop.reason}`,
+    ...(acks > 0
+      ? [
+          `TCP does not retransmit an ACK without data, and ${count(acks)} of the losses ${acks === 1 ? "was one" : "were such ACKs"}`,
+        ]
+      : []),
+    ...(omitted > 0
+      ? [`The total is an estimate, because the capture holds only ${count(packets.length)} of the packets`]
+      : []),
+  ];
   return {
-    headline: `${lost} of ${packets.length} packets ${lost === 1 ? "was" : "were"} lost${retransmitted}`,
-    reason: `${lost > 1 ? "The first" : "It"} was dropped at ${placeText(journey.fate)}: ${drop.reason}`,
+    headline: `${count(lost.length)} of ${total} packets ${lost.length === 1 ? "was" : "were"} lost`,
+    reason: sentences.join(". "),
   };
 }
 

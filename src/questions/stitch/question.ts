@@ -1,6 +1,8 @@
 /** `stitch`: follows packets through the captures of real machines. */
 
+import { type DumpFile, loadDumps } from "../../lab/file/dumps.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
+import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { aList, aSwitch, aText } from "../options.ts";
 import type { Question } from "../question.ts";
 import type { Source } from "./frames.ts";
@@ -20,6 +22,17 @@ export interface Captures {
   readonly sources: readonly Source[];
   /** The lab of `--dumps`, or one for each dump if they do not fit into one network. */
   readonly dumps: readonly LoadedLabFile[] | undefined;
+}
+
+/** Returns the `dumps` of {@link Captures}. */
+export function labsOfDumps(files: readonly DumpFile[]): LoadedLabFile[] {
+  try {
+    return [loadDumps(files, null)];
+  } catch (error) {
+    if (![ScenarioError, UsageError, NotModelledError].some((kind) => error instanceof kind)) throw error;
+    // A replay stays in one machine. A dump that is itself invalid fails again here.
+    return files.map((file) => loadDumps([file], null));
+  }
 }
 
 export const STITCH: Question<typeof OPTIONS, { stitched: Stitched }, Captures> = {

@@ -12,6 +12,7 @@ import { Mismatches } from "./mismatches.tsx";
 import { CheckAnswer } from "./plan.tsx";
 import { initialSelection, NO_SELECTION, type Selection, selectionOf, walk } from "./selection.ts";
 import { Sequence } from "./sequence.tsx";
+import { SpanTree } from "./spans.tsx";
 import { FateLine, Steps } from "./steps.tsx";
 import { Verdict } from "./verdict.tsx";
 import { CaptureView, durationText } from "./view.ts";
@@ -78,6 +79,7 @@ function RunReport({ report }: { report: ReportPage }) {
       <main>
         <Verdict of={report.verdict}>
           {report.isTrace && <Transcript {...report.commands[0]} />}
+          <SpanTree rows={report.spans ?? []} view={view} selection={selection} onSelect={setSelection} />
           <Mismatches mismatches={report.mismatches ?? []} />
         </Verdict>
         <Findings report={report} views={views} selected={finding} onSelect={selectFinding} />

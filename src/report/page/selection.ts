@@ -20,6 +20,13 @@ export function selectionOf(views: readonly CaptureView[], capture: number, conn
   return { capture, connection, packet: selected.keyPacket, step: lastStep(packets[selected.keyPacket]) };
 }
 
+/** Selects a connection at the end of the path of its first packet, or of the packet that explains its failure. */
+export function wholePath(view: CaptureView, connection: number): Selection {
+  const selection = selectionOf([view], 0, connection);
+  const packet = view.data.packets[selection.packet];
+  return packet === undefined ? selection : { ...selection, step: lastStep(packet) };
+}
+
 /** Selects the most severe finding, or else the first request through a tunnel, or else the first request. */
 export function initialSelection(report: Report, views: readonly CaptureView[]): Selection {
   const worst = report.findings.find(({ connection }) => connection >= 0);

@@ -41,7 +41,8 @@ interface Row {
   readonly packet: number;
   readonly y: number;
   readonly height: number;
-  readonly pauseNs: number;
+  /** Describes the pause or the omission above it, or is "". */
+  readonly gap: string;
   /** The label, wrapped to the visible width. */
   readonly lines: readonly string[];
 }
@@ -107,11 +108,15 @@ function rowsOf(view: CaptureView, numbers: readonly number[], available: number
   let last = Number.NaN;
   return numbers.map((packet) => {
     const time = view.timeOf(view.data.packets[packet], 0);
-    const pauseNs = time - last >= MIN_PAUSE_NS ? time - last : 0;
-    if (pauseNs > 0) y += GAP_ROW;
+    const gap = view.data.packets[packet].followsOmission
+      ? "⋮ packets omitted"
+      : time - last >= MIN_PAUSE_NS
+        ? `${durationText(time - last)} later`
+        : "";
+    if (gap !== "") y += GAP_ROW;
     last = time;
     const lines = labelLines(view.data.packets[packet], available);
-    const row = { packet, y, height: ROW + (lines.length - 1) * LINE, pauseNs, lines };
+    const row = { packet, y, height: ROW + (lines.length - 1) * LINE, gap, lines };
     y += row.height;
     return row;
   });
@@ -271,9 +276,9 @@ function PacketRow({ row, packet, time, columns, step, visible, onPacket }: RowP
   const y = row.y + row.height - 12;
   return (
     <>
-      {row.pauseNs > 0 && (
+      {row.gap !== "" && (
         <text x={(visible.left + visible.right) / 2} y={row.y - 4} text-anchor="middle" class="pause">
-          {`${durationText(row.pauseNs)} later`}
+          {row.gap}
         </text>
       )}
       <g

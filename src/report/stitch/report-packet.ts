@@ -17,6 +17,7 @@ import type { CaptureMap } from "./report-map.ts";
 
 export interface ShownPacket {
   readonly packet: Packet;
+  readonly followsOmission: boolean;
   /** Its path ends before its receiver, or it shows a failure. */
   readonly isLastSeen: boolean;
 }

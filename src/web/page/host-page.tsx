@@ -1,67 +1,91 @@
-/** The ports of a dump or a rule file, and the path of the selected row's packet. The file is never stored. */
+/** The answer for dumps or a rule file, their ports, and the path of the selected row's packet. */
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { firstRequest, PathPanel, useArrowKeys } from "../../report/page/app.tsx";
 import { MapPanel } from "../../report/page/map/panel.tsx";
+import { CheckAnswer } from "../../report/page/plan.tsx";
+import { NO_SELECTION, wholePath } from "../../report/page/selection.ts";
+import { Verdict } from "../../report/page/verdict.tsx";
 import { CaptureView } from "../../report/page/view.ts";
-import type { HostFile, HostWalk, PageMessage, PortRow, PortTable } from "../messages.ts";
+import type { HostAnswer, HostFile, HostWalk, PageMessage, PortTable, WorkerMessage } from "../messages.ts";
 import { Banner } from "./banner.tsx";
 import { startWorker } from "./lab-client.ts";
-import { wholePath } from "./live-map.tsx";
 import { PortGroups } from "./port-panel.tsx";
 
-const TUNNEL_DROPS: readonly unknown[] = ["VXLAN_BAD_HEADER", "WIREGUARD_BAD_MESSAGE"];
-
 export function HostPage({ files }: { files: readonly HostFile[] }) {
+  const [answer, setAnswer] = useState<HostAnswer | null>(null);
   const [ports, setPorts] = useState<PortTable | null>(null);
   const [walk, setWalk] = useState<HostWalk | null>(null);
   const [error, setError] = useState("");
-  const worker = useMemo(
-    () =>
-      startWorker((message) => {
-        setError(message.kind === "failed" ? message.text : "");
-        if (message.kind === "status") setPorts(message.status.ports ?? null);
-        else if (message.kind === "walk") setWalk(message);
-      }),
-    [],
-  );
+  const receive = (message: WorkerMessage) => {
+    if (message.kind === "failed") setError(message.text);
+    else if (message.kind === "host-answer") setAnswer(message);
+    else if (message.kind === "status") setPorts(message.status.ports ?? null);
+    else if (message.kind === "walk") setWalk(message);
+  };
+  // The search for a plan takes a while, so the ports have a worker of their own.
+  const [checker, walker] = useMemo(() => [startWorker(receive), startWorker(receive)], []);
   useEffect(() => {
-    worker.postMessage({ kind: "host-ports", files } satisfies PageMessage);
-    return () => worker.terminate();
-  }, [worker, files]);
-  const open = (row: PortRow) => worker.postMessage({ kind: "host-walk", files, row } satisfies PageMessage);
+    checker.postMessage({ kind: "host-check", files } satisfies PageMessage);
+    walker.postMessage({ kind: "host-ports", files } satisfies PageMessage);
+    return () => {
+      checker.terminate();
+      walker.terminate();
+    };
+  }, [checker, walker, files]);
+  const waiting = (label: string) => error === "" && <progress aria-label={label} />;
   return (
     <div class="host-page">
       <header>
         <a class="button" href="#labs">
           Start page
         </a>
-        <h1>Ports of {files.map(({ name }) => name).join(", ")}</h1>
-        <p class="hint">Nothing leaves your browser, and nothing is stored.</p>
+        <h1>{files.map(({ name }) => name).join(", ")}</h1>
+        <p class="hint">Nothing leaves your browser, and only this tab keeps the files.</p>
       </header>
       {error !== "" && <Banner text={error} />}
-      {ports === null ? (
-        error === "" && <progress aria-label="Examining all ports" />
-      ) : (
-        <main>
-          <section class="ports" aria-label="Ports">
-            <PortGroups ports={ports} onOpen={open} />
-          </section>
-          {walk === null ? (
-            <p class="hint">Select a port to follow its packet through the rules.</p>
+      <main>
+        {answer === null ? waiting("Checking") : <Answer {...answer} />}
+        <div class="host-ports">
+          {ports === null ? (
+            waiting("Examining all ports")
           ) : (
-            <Walk key={walk.row.command} {...walk} />
+            <section class="ports" aria-label="Ports">
+              <h2>Select a port to follow its packet through the rules</h2>
+              <PortGroups
+                ports={ports}
+                onOpen={(row) => walker.postMessage({ kind: "host-walk", files, row } satisfies PageMessage)}
+              />
+            </section>
           )}
-        </main>
-      )}
+          {walk !== null && <Walk key={walk.row.command} {...walk} />}
+        </div>
+      </main>
     </div>
   );
 }
 
-function Walk({ row, capture }: HostWalk) {
+function Answer({ verdict, check, captures, problems }: HostAnswer) {
+  const [view] = useMemo(() => captures.map((capture) => new CaptureView(capture)), [captures]);
+  if (check === undefined) return <Verdict of={verdict}>{problems && <pre>{problems}</pre>}</Verdict>;
+  return (
+    <div class="checked">
+      <CheckAnswer verdict={verdict} check={check} />
+      <MapPanel view={view} selection={NO_SELECTION} marks={check.marks} onStep={() => {}} />
+    </div>
+  );
+}
+
+function Walk({ row, verdict, capture }: HostWalk) {
   const view = useMemo(() => new CaptureView(capture), [capture]);
   const [selection, select] = useState(() => wholePath(view, firstRequest(view)));
   useArrowKeys(view, select);
-  useEffect(() => void document.querySelector(".requests")?.scrollIntoView({ block: "nearest" }), []);
+  useEffect(
+    () =>
+      void document
+        .querySelector(innerWidth > 1000 ? ".host-ports" : ".requests")
+        ?.scrollIntoView({ block: "nearest" }),
+    [],
+  );
   return (
     <>
       <section class="network" aria-label="Network">
@@ -73,18 +97,10 @@ function Walk({ row, capture }: HostWalk) {
         />
       </section>
       <section class="requests" aria-label="Path of the packet" tabIndex={0}>
-        <h2>A packet to {row.ports}</h2>
-        <code>{row.command}</code>
-        <p class="hint">{row.probe?.note}</p>
-        {view.data.packets.some(({ journey }) => TUNNEL_DROPS.includes(journey.fate.reason)) && (
-          <p>
-            The packet has reached the socket of a tunnel, which discards it only because its payload is plain
-            text.
-          </p>
-        )}
-        {view.data.connections.length === 0 ? (
-          <p>The lab cannot send this packet.</p>
-        ) : (
+        <Verdict of={verdict}>
+          <code>{row.command}</code>
+        </Verdict>
+        {view.data.connections.length > 0 && (
           <PathPanel
             view={view}
             selection={selection}

@@ -61,6 +61,7 @@ export class LabClient {
     this.state = {
       work,
       guide: [],
+      parameters: [],
       terminals: [],
       recent: [],
       clock: { nowNs: 0, isPaused: false },
@@ -78,7 +79,7 @@ export class LabClient {
       notice: "",
       stopped: "",
     };
-    this.post({ kind: "open", work });
+    this.post({ kind: "open", work, typeahead: open.typeahead });
   }
 
   post(message: PageMessage): void {
@@ -139,7 +140,7 @@ export class LabClient {
     else if (message.kind === "failed") this.stop(`The lab has stopped with an error: ${message.text}`);
     else if (message.kind === "journal") {
       const work = { ...this.open.work, journal: message.journal, earlierGuide: undefined };
-      this.open.save({ work });
+      this.open.save({ work, typeahead: message.typeahead });
       this.checker?.terminate();
       this.update({ work, check: null });
     }

@@ -9,6 +9,7 @@ import { Editor } from "./editor.tsx";
 import { Guide } from "./guide.tsx";
 import { LabClient } from "./lab-client.ts";
 import { LiveMap } from "./live-map.tsx";
+import { Parameters } from "./parameters.tsx";
 import { PortPanel } from "./port-panel.tsx";
 import type { OpenWork } from "./storage.ts";
 import { TerminalPanel } from "./terminal-panel.tsx";
@@ -64,14 +65,18 @@ export function LabPage({ open, original, startsInEditor = false }: LabPageProps
   useEffect(() => void (problem !== null && setTab("edit")), [problem]);
   const restart = (next: Work) => {
     client.stop("");
-    open.save({ work: next });
+    open.save({ work: next, ...(next.journal.length === 0 && { typeahead: {} }) });
     setStarts(starts + 1);
   };
   const apply = (keepsCommands: boolean) => {
     const earlierGuide = work.earlierGuide ?? (guide.length > 0 ? [...guide] : undefined);
     const edited = { ...open.work, text: open.draft, earlierGuide };
     restart(keepsCommands ? edited : newWork(edited, work.setup));
-    setTab("guide");
+    if (tab === "edit") setTab("guide");
+  };
+  const choose = (draft: string) => {
+    client.edit(draft);
+    apply(true);
   };
   const showEditor = () => {
     setPanel("side");
@@ -80,6 +85,7 @@ export function LabPage({ open, original, startsInEditor = false }: LabPageProps
   return (
     <div class="lab" key={starts}>
       <Toolbar client={client} onStartOver={() => restart(newWork(work, work.setup))} />
+      <Parameters client={client} onEdit={choose} />
       {stopped !== "" && (
         <Banner text={stopped}>
           <Button isPrimary onClick={() => restart(open.work)}>
@@ -143,10 +149,24 @@ function PanelTabs({ client, panel, onPanel }: PanelTabsProps) {
 /** Shows the progress of commands that run in a batch, and the latest notice. */
 function Status({ client }: { client: LabClient }) {
   const { progress, notice } = client.state;
+  const dismiss = () => client.update({ notice: "" });
+  useLayoutEffect(() => {
+    if (notice === "") return;
+    const listeners = new AbortController();
+    // A terminal would take the key for the start of a sequence.
+    const options = { capture: true, signal: listeners.signal };
+    const press = (event: KeyboardEvent) => {
+      if (event.key !== "Escape") return;
+      event.stopPropagation();
+      dismiss();
+    };
+    addEventListener("keydown", press, options);
+    return () => listeners.abort();
+  }, [client, notice]);
   return (
     <aside class="status" aria-label="Status" aria-live="polite">
       {progress !== null && (
-        <p>
+        <p class="progress">
           <progress aria-label="Progress" value={progress.done + 0.5} max={progress.total} />
           <code>{progress.text}</code>
         </p>
@@ -154,7 +174,7 @@ function Status({ client }: { client: LabClient }) {
       {notice !== "" && (
         <p>
           <Prose text={notice} />
-          <Button onClick={() => client.update({ notice: "" })}>Dismiss</Button>
+          <Button onClick={dismiss}>Dismiss</Button>
         </p>
       )}
     </aside>

@@ -2,8 +2,9 @@
 import { useCallback, useMemo, useState } from "preact/hooks";
 import { firstRequest, useArrowKeys } from "../../report/page/app.tsx";
 import { MapPanel } from "../../report/page/map/panel.tsx";
-import { type Selection, selectionOf } from "../../report/page/selection.ts";
-import { CaptureView, lastStep } from "../../report/page/view.ts";
+import { type Selection, wholePath } from "../../report/page/selection.ts";
+import { selectionOfSpan } from "../../report/page/spans.tsx";
+import { CaptureView } from "../../report/page/view.ts";
 import type { LiveView } from "../messages.ts";
 import { FaultBar } from "./fault-bar.tsx";
 import type { LabClient } from "./lab-client.ts";
@@ -24,13 +25,6 @@ export function LiveMap({ client }: { client: LabClient }) {
   );
 }
 
-/** Selects a connection at the end of the path of its first packet, or of the packet that explains its failure. */
-export function wholePath(view: CaptureView, connection: number): Selection {
-  const selection = selectionOf([view], 0, connection);
-  const packet = view.data.packets[selection.packet];
-  return packet === undefined ? selection : { ...selection, step: lastStep(packet) };
-}
-
 interface Choice {
   readonly request: number;
   readonly selection: Selection;
@@ -38,11 +32,14 @@ interface Choice {
   readonly isStep: boolean;
 }
 
-function MapAndRequest({ client, live: { request, capture } }: { client: LabClient; live: LiveView }) {
+function MapAndRequest({ client, live: { request, capture, spans } }: { client: LabClient; live: LiveView }) {
   const view = useMemo(() => new CaptureView(capture), [capture]);
   const [chosen, setChosen] = useState<Choice | null>(null);
   const isChosen = chosen?.request === request && chosen.selection.packet < view.data.packets.length;
-  const selection = isChosen ? chosen.selection : wholePath(view, firstRequest(view));
+  const failedCall = spans.findLast(({ hasFailed }) => hasFailed);
+  const selection = isChosen
+    ? chosen.selection
+    : ((failedCall && selectionOfSpan(view, failedCall.span)) ?? wholePath(view, firstRequest(view)));
   const select = useCallback(
     (next: Selection, isStep = true) => setChosen({ request, selection: next, isStep }),
     [request],
@@ -66,11 +63,12 @@ function MapAndRequest({ client, live: { request, capture } }: { client: LabClie
       <RequestPanel
         client={client}
         request={request}
+        spans={spans}
         view={view}
         selection={selection}
         followsStep={isChosen && chosen.isStep}
         onGo={(change) => select({ ...selection, ...change })}
-        onConnection={(connection) => select(wholePath(view, connection), false)}
+        onSelect={(next) => select(next, false)}
       />
     </>
   );

@@ -1,10 +1,11 @@
 /**
  * The entry point of the page. The URL fragment selects the gallery, a lab (`#lab=ID`), a new lab (`#new`),
- * a dump or rule file (`#host`) or shared work (`#share=DATA`).
+ * dropped files (`#files`) or shared work (`#share=DATA`).
  */
 
 import { render } from "preact";
-import type { HostFile, Opened } from "../messages.ts";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
+import type { Opened } from "../messages.ts";
 import { NEW_LAB } from "../new-lab.ts";
 import type { Site } from "../site.ts";
 import { newWork, type Work } from "../work.ts";
@@ -17,28 +18,25 @@ import { draftAsWork, OpenWork, originalId, storedWork } from "./storage.ts";
 
 const root = document.getElementById("page")!;
 
-let host: readonly HostFile[] | null = null;
-
-function openHost(files: readonly HostFile[]): void {
-  host = files;
-  if (location.hash !== "#host") history.pushState(null, "", "#host");
-  render(<HostPage files={files} />, root);
-}
-
-/** Opens work that the site does not have, under a new ID. */
+/** Opens work that the site does not have, under a new ID. A new lab is stored only when it changes. */
 function openNew(kind: "new" | "shared" | "file", work: Work): void {
   const open = new OpenWork(`${kind}-${Date.now()}`, work);
-  open.saveAs(open.id);
+  open.isInUrl = false;
+  if (kind !== "new") open.save();
   render(<LabPage key={open.id} open={open} original={work} startsInEditor={kind === "new"} />, root);
 }
 
-function openFiles(opened: Opened): void {
+function showFiles(opened: Opened): void {
   if (opened.kind === "report") showReport(opened.report);
-  else if (opened.kind === "hosts") openHost(opened.files);
-  else {
-    history.pushState(null, "", "#file");
-    openNew("file", newWork(opened.lab, Number.MAX_SAFE_INTEGER));
-  }
+  else if (opened.kind === "hosts") render(<HostPage files={opened.files} />, root);
+  else openNew("file", newWork(opened.lab, Number.MAX_SAFE_INTEGER));
+}
+
+/** The tab's history keeps the files over a reload, unless they are too large for it. */
+function openFiles(opened: Opened): void {
+  history.pushState(null, "", "#files");
+  ignoringErrors(() => history.replaceState(opened, ""));
+  showFiles(opened);
 }
 
 async function route(site: Site): Promise<void> {
@@ -46,7 +44,7 @@ async function route(site: Site): Promise<void> {
   const shared = fragment.get("share");
   const id = location.hash === "" ? site.home : fragment.get("lab");
   try {
-    if (fragment.has("host") && host !== null) openHost(host);
+    if (fragment.has("files") && history.state !== null) showFiles(history.state);
     else if (shared !== null) openNew("shared", await unpackWork(shared));
     else if (fragment.has("new")) openNew("new", NEW_LAB);
     else if (id !== null) {
@@ -64,7 +62,7 @@ async function route(site: Site): Promise<void> {
 fetch("site.json").then(
   async (response) => {
     const site = (await response.json()) as Site;
-    addEventListener("hashchange", () => showsReport() || route(site));
+    addEventListener("hashchange", () => (showsReport() ? location.reload() : route(site)));
     await route(site);
   },
   () => root.replaceChildren("This site cannot run from a file. Open it through a web server."),

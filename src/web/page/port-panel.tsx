@@ -36,7 +36,6 @@ function Row({ row, onOpen }: { row: PortRow; onOpen: () => void }) {
 export function PortGroups({ ports, onOpen }: { ports: PortTable; onOpen: (row: PortRow) => void }) {
   return (
     <>
-      {paragraphs(ports.answer ?? [], "verdict")}
       <ul>
         {ports.notes.map((note) => (
           <li key={note}>

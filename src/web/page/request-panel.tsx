@@ -1,8 +1,10 @@
 /** The selected request: its outcome, the cause and the fix if it failed, and the steps of its packets. */
 import { useLayoutEffect, useRef } from "preact/hooks";
+import type { SpanRow } from "../../report/model.ts";
 import { PathPanel } from "../../report/page/app.tsx";
 import { PathSummary } from "../../report/page/path-summary.tsx";
-import type { Selection } from "../../report/page/selection.ts";
+import { type Selection, wholePath } from "../../report/page/selection.ts";
+import { SpanTree } from "../../report/page/spans.tsx";
 import { type CaptureView, OUTCOME_LABELS } from "../../report/page/view.ts";
 import type { RequestSummary } from "../messages.ts";
 import { commandsOf, nextGuideIndex } from "../work.ts";
@@ -28,22 +30,24 @@ const MARKS = { running: "…", background: "…", ok: "✓", lossy: "!", failed
 interface RequestPanelProps {
   readonly client: LabClient;
   readonly request: number;
+  readonly spans: readonly SpanRow[];
   readonly view: CaptureView;
   readonly selection: Selection;
   /** Keeps the selected step in view, instead of the outcome. */
   readonly followsStep: boolean;
   readonly onGo: (change: Partial<Selection>) => void;
-  readonly onConnection: (connection: number) => void;
+  readonly onSelect: (selection: Selection) => void;
 }
 
 export function RequestPanel({
   client,
   request,
+  spans,
   view,
   selection,
   followsStep,
   onGo,
-  onConnection,
+  onSelect,
 }: RequestPanelProps) {
   const panel = useRef<HTMLElement>(null);
   useLayoutEffect(() => {
@@ -82,22 +86,23 @@ export function RequestPanel({
       <Outcome client={client} summary={summary} />
       {summary.note !== "" && <p class="hint">{summary.note}</p>}
       {summary.state === "failed" && <Failure client={client} summary={summary} />}
-      <ConnectionList view={view} selection={selection} onConnection={onConnection} />
+      <SpanTree rows={spans} view={view} selection={selection} onSelect={onSelect} />
+      <ConnectionList view={view} selection={selection} onSelect={onSelect} />
       {hasPath && <PathSummary view={view} connection={connection} />}
       {connection !== undefined && <PathPanel view={view} selection={selection} onGo={onGo} />}
     </section>
   );
 }
 
-type ListProps = Pick<RequestPanelProps, "view" | "selection" | "onConnection">;
+type ListProps = Pick<RequestPanelProps, "view" | "selection" | "onSelect">;
 
-function ConnectionList({ view, selection, onConnection }: ListProps) {
+function ConnectionList({ view, selection, onSelect }: ListProps) {
   if (view.data.connections.length < 2) return null;
   return (
     <select
       aria-label="Connection"
       value={selection.connection}
-      onChange={(event) => onConnection(Number(event.currentTarget.value))}
+      onChange={(event) => onSelect(wholePath(view, Number(event.currentTarget.value)))}
     >
       {view.data.connections.map(({ protocol, source, target, outcome }, i) => (
         <option key={i} value={i}>
@@ -130,7 +135,7 @@ function MissingSetup({ client, summary }: SummaryProps) {
   const { guide, work } = client.state;
   const first = guide.findIndex(({ isRequest }) => isRequest);
   const index = (first < 0 ? guide.length : first) - 1;
-  const missing = guide.slice(nextGuideIndex(work.journal), index + 1);
+  const missing = guide.slice(nextGuideIndex(work.journal), index + 1).filter(({ isChange }) => isChange);
   const typed = commandsOf(work.journal).filter((entry) => entry.index < 0);
   const starts = missing.map(({ command }) => command.split(" ", 2).join(" "));
   if (missing.length === 0 || typed.some(({ command }) => starts.some((one) => command.includes(one))))
@@ -160,23 +165,25 @@ function Failure({ client, summary }: SummaryProps) {
       : [];
   return (
     <>
+      {(found.length > 0 ? found : summary.causes).map(
+        ({ machine, message, evidence, certainty, doubt, call }) => (
+          <details class="why" key={message}>
+            <summary>
+              <strong>
+                {found.length > 0 ? `Cause on ${machine} (${certainty}):` : `Seen on ${machine}:`}
+              </strong>{" "}
+              {inPageTerms(message, client)}.{call && ` Failed call: ${call.from} > ${call.to}.`}
+              {certainty === "suspected" && doubt !== undefined && ` Not confirmed, because ${doubt}.`}
+            </summary>
+            <ul>
+              {evidence.map((line) => (
+                <li key={line}>{inPageTerms(line, client)}</li>
+              ))}
+            </ul>
+          </details>
+        ),
+      )}
       <MissingSetup client={client} summary={summary} />
-      {(found.length > 0 ? found : summary.causes).map(({ machine, message, evidence, certainty, doubt }) => (
-        <details class="why" key={message}>
-          <summary>
-            <strong>
-              {found.length > 0 ? `Cause on ${machine} (${certainty}):` : `Seen on ${machine}:`}
-            </strong>{" "}
-            {inPageTerms(message, client)}.
-            {certainty === "suspected" && doubt !== undefined && ` Not confirmed, because ${doubt}.`}
-          </summary>
-          <ul>
-            {evidence.map((line) => (
-              <li key={line}>{inPageTerms(line, client)}</li>
-            ))}
-          </ul>
-        </details>
-      ))}
       <FixPanel client={client} summary={summary} />
     </>
   );

@@ -1,11 +1,14 @@
 /** Keeps the user's work in the browser's local storage, by lab ID. */
 
 import { ignoringErrors } from "../../util/unless-thrown.ts";
+import type { Typeahead } from "../messages.ts";
 import { newWork, parseWork, type Work } from "../work.ts";
 
 const WORK = "meshwire.work.";
 /** Text in the editor that has not been applied. */
 const DRAFT = "meshwire.draft.";
+/** Pasted or typed commands that have not started. A link does not have them. */
+const TYPEAHEAD = "meshwire.typeahead.";
 
 /** Returns null if the browser forbids storage, or the storage is full. */
 const withStorage = <T>(action: (storage: Storage) => T): T | null =>
@@ -46,7 +49,7 @@ export function draftAsWork(id: string): Work | null {
 }
 
 export function discardWork(id: string): void {
-  for (const prefix of [WORK, DRAFT]) withStorage((storage) => storage.removeItem(prefix + id));
+  for (const prefix of [WORK, DRAFT, TYPEAHEAD]) withStorage((storage) => storage.removeItem(prefix + id));
 }
 
 /** The work that this tab has open. */
@@ -55,9 +58,11 @@ export class OpenWork {
   work: Work;
   /** The text in the editor. */
   draft: string;
+  typeahead: Typeahead;
   /** The last attempt to store it has failed. */
   isUnsaved = false;
-  private isInUrl = true;
+  /** If false, the next `save` puts the ID into the URL. */
+  isInUrl = true;
   /** The JSON that this tab has last seen in the storage. */
   private stored: string | null;
 
@@ -66,6 +71,7 @@ export class OpenWork {
     this.work = work;
     this.stored = read(WORK + id);
     this.draft = read(DRAFT + id) ?? work.text;
+    this.typeahead = JSON.parse(read(TYPEAHEAD + id) ?? "{}");
   }
 
   /** The user dropped the files beside the lab file, so `meshwire web` has not replaced their secrets. */
@@ -78,12 +84,14 @@ export class OpenWork {
     return this.draft !== this.work.text;
   }
 
-  save(change: { readonly work?: Work; readonly draft?: string } = {}): void {
+  save(change: Partial<Pick<OpenWork, "work" | "draft" | "typeahead">> = {}): void {
     Object.assign(this, change);
     const write = (storage: Storage) => {
       storage.setItem(WORK + this.id, JSON.stringify(this.work));
       if (this.isEdited) storage.setItem(DRAFT + this.id, this.draft);
       else storage.removeItem(DRAFT + this.id);
+      if (Object.keys(this.typeahead).length === 0) storage.removeItem(TYPEAHEAD + this.id);
+      else storage.setItem(TYPEAHEAD + this.id, JSON.stringify(this.typeahead));
     };
     this.isUnsaved = withStorage(write) === null;
     this.stored = read(WORK + this.id);

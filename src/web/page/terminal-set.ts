@@ -78,7 +78,19 @@ export class TerminalSet {
     });
     const entry = { terminal, fit: new FitAddon() };
     terminal.loadAddon(entry.fit);
-    terminal.onData((keys) => this.post({ kind: "keys", terminal: name, keys }));
+    let pressed = "";
+    terminal.onKey(({ key }) => {
+      pressed = key;
+    });
+    terminal.onData((data) => {
+      // Only the Tab key completes. A pasted tab gets the Ctrl-V that makes it text in Readline.
+      this.post({
+        kind: "keys",
+        terminal: name,
+        keys: data === pressed ? data : data.replaceAll("\t", "\x16\t"),
+      });
+      pressed = "";
+    });
     terminal.attachCustomKeyEventHandler((event) => !isForBrowser(event, terminal));
     this.entries.set(name, entry);
     return entry;

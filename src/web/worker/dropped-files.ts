@@ -1,26 +1,26 @@
 /** Opens the files that the user dropped on the start page. Their contents decide what they are, as on the command line. */
 
-import { loadDumps } from "../../lab/file/dumps.ts";
 import { inputKind } from "../../lab/file/input-kind.ts";
 import { hasFrontMatter } from "../../lab/import/saved-dump.ts";
-import { CHECK, isAboutCluster } from "../../questions/check.ts";
 import type { Given } from "../../questions/options.ts";
 import { answer } from "../../questions/question.ts";
 import type { Source } from "../../questions/stitch/frames.ts";
 import { unpackedChunks } from "../../questions/stitch/gunzip.ts";
-import { STITCH } from "../../questions/stitch/question.ts";
+import { labsOfDumps, STITCH } from "../../questions/stitch/question.ts";
 import { captureName } from "../../questions/stitch/stitch.ts";
-import { checkReport } from "../../report/check-report.ts";
 import { joined } from "../../report/frame-table.ts";
 import { stitchPage } from "../../report/stitch/report.ts";
 import { decodeText } from "../../util/decode-text.ts";
 import { UsageError } from "../../util/errors.ts";
+import { distinct } from "../../util/group-by.ts";
 import { unixText } from "../../util/plain-text.ts";
 import type { HostFile, Opened } from "../messages.ts";
-import { loadSource, quietSubject } from "./lab-source.ts";
+import { loadSource } from "./lab-source.ts";
 
 const CHUNK_BYTES = 1 << 20;
 const MAX_MIB = 64;
+const OPTION_PLACES =
+  "The start page has `--unfiltered` and `--filter`, and takes dumps together with captures.";
 
 /** Only workers have it. */
 declare const FileReaderSync: new () => { readAsArrayBuffer(blob: Blob): ArrayBuffer };
@@ -48,12 +48,22 @@ function textOf(source: Source): HostFile {
   return { name: source.path, text: unixText(decodeText(joined(chunks))) };
 }
 
-/** The dumps of a cluster get the answer of `check`, and others their table of ports. */
-function openDumps(files: readonly HostFile[]): Opened {
-  const loaded = loadDumps(files, null);
-  if (files.length === 1 || !isAboutCluster(loaded.spec, {})) return { kind: "hosts", files };
-  const subject = quietSubject(loaded);
-  return { kind: "report", report: checkReport(loaded, subject.live.lab, answer(CHECK, subject, {})) };
+/** Leaves out a file that was dropped twice, and numbers the others that have the same name. */
+const distinctFiles = (files: readonly HostFile[]): HostFile[] =>
+  distinct(files, ({ text }) => text).map((file, i, all) =>
+    all.findIndex(({ name }) => name === file.name) < i ? { ...file, name: `${file.name} (${i + 1})` } : file,
+  );
+
+/** Gives captures the answer of `stitch`, with the other files as its `--dumps`. */
+function openCaptures(sources: readonly Source[], others: readonly HostFile[], options: Given): Opened {
+  const stray = others.find(({ name, text }) => inputKind(name, text) !== "dump");
+  if (stray !== undefined) throw new UsageError(`${stray.name} is neither a capture nor a dump.`, 2);
+  const dumps = others.length === 0 ? undefined : labsOfDumps(others);
+  const report = stitchPage(answer(STITCH, { sources, dumps }, options));
+  const file = [...sources.map(({ path }) => path), ...others.map(({ name }) => name)].join(", ");
+  const advisesOption = report.verdict.remarks.some((text) => text.includes("--"));
+  const remarks = [...report.verdict.remarks, ...(advisesOption ? [OPTION_PLACES] : [])];
+  return { kind: "report", report: { ...report, file, verdict: { ...report.verdict, remarks } } };
 }
 
 /** Throws an Error with a message for the user. */
@@ -63,14 +73,11 @@ export function openFiles(dropped: readonly File[], stitchOptions: Given): Opene
     path: file.name,
     read: () => chunksOf(file),
   }));
-  if (sources.some(isCapture))
-    return {
-      kind: "report",
-      report: stitchPage(answer(STITCH, { sources, dumps: undefined }, stitchOptions)),
-    };
-  const files = sources.map(textOf);
+  const captures = sources.filter(isCapture);
+  const files = sources.filter((one) => !captures.includes(one)).map(textOf);
+  if (captures.length > 0) return openCaptures(captures, distinctFiles(files), stitchOptions);
   const byKind = Object.groupBy(files, ({ name, text }) => inputKind(name, text));
-  if (byKind.dump?.length === files.length) return openDumps(files);
+  if (byKind.dump?.length === files.length) return { kind: "hosts", files: distinctFiles(files) };
   if (files.length === 1 && byKind.rules !== undefined) return { kind: "hosts", files };
   // A stack file can start like a lab file.
   const pages = byKind.lab?.filter(({ name }) => !/\.ya?ml$/i.test(name));

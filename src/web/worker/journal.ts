@@ -3,6 +3,7 @@ import { parseDocument } from "yaml";
 import { SEC } from "../../engine/sim/sim.ts";
 import { ignoredErrorDoubts, leftoverDoubts } from "../../lab/file/doubts.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
+import { chooseValues, fillFrontMatter } from "../../lab/file/parameters.ts";
 import type { LabFileRun } from "../../lab/file/run.ts";
 import { isTutorial, TUTORIAL_PACE_NS } from "../../lab/file/tutorial.ts";
 import { isHarmlessFailure } from "../../lab/live/failed-step.ts";
@@ -55,12 +56,15 @@ export function errorLines(result: ShellResult): string[] {
 export const skipCommands = (pauseNs: number): string[] =>
   pauseNs > LONG_PAUSE_NS ? [`skip ${Math.floor(pauseNs / SEC) - 1}s`] : [];
 
-/** Returns the front matter without the pins that the session has not used, which would fail the run. */
-function frontMatterOf({ labFile, live }: LabFileRun): string {
+/** Returns the front matter without what would fail the run: unused pins, and the parameters and measures that the commands no longer name. */
+function frontMatterOf({ labFile, live, loaded: { declarations } }: LabFileRun): string {
   const text = labFile.source.text.slice(...labFile.frontMatter);
   const unused = live.lab.pinProblems().map(({ path }) => ["pins", ...path]);
-  if (unused.length === 0) return text;
+  if (unused.length + declarations.parameters.size + declarations.measures.length === 0) return text;
   const document = parseDocument(text);
+  fillFrontMatter(document, chooseValues(declarations, {}));
+  for (const path of [["parameters"], ["sweep", "measure"]])
+    if (document.hasIn(path)) document.deleteIn(path);
   // Even an unused pin reserves its addresses, so the lab would differ without it.
   const reserves = (pin: unknown) => /"(?:addresses|vips)":/.test(JSON.stringify(pin));
   for (const path of unused.reverse())

@@ -1,8 +1,8 @@
 /** A line editor for xterm.js, which has none. It has the common keys of GNU Readline. */
 import type { EditorEvents, LineEditor, Screen } from "../../prompt/screen.ts";
 
-/** An escape sequence, a control character, or a run of text. */
-const KEY = /\x1b(?:\[[\d;]*[A-Za-z~]|O.|.)?|[\x00-\x1f\x7f]|[^\x00-\x1f\x7f]+/gs;
+/** An escape sequence, a quoted tab, a control character, or a run of text. */
+const KEY = /\x1b(?:\[[\d;]*[A-Za-z~]|O.|.)?|\x16\t|[\x00-\x1f\x7f]|[^\x00-\x1f\x7f]+/gs;
 
 /** The keys that do the same as a control key. */
 const ALIASES: Readonly<Record<string, string>> = {
@@ -47,6 +47,7 @@ export class AnsiLineEditor implements LineEditor {
     "\x0e": () => this.recall(-1),
     "\x10": () => this.recall(1),
     "\x15": () => this.replace(0, this.cursor),
+    "\x16\t": () => this.replace(this.cursor, this.cursor, "\t"),
     "\x17": () => this.replace(this.wordStart(), this.cursor),
     "\x7f": () => this.replace(Math.max(0, this.cursor - 1), this.cursor),
     "\x1bb": () => this.moveTo(this.wordStart()),
@@ -97,7 +98,9 @@ export class AnsiLineEditor implements LineEditor {
     const wrap = end > 0 && end % columns === 0 ? " \b" : "";
     const back =
       at === end ? "" : `${move(Math.floor(end / columns) - row, "A")}\r${move(at % columns, "C")}`;
-    this.screen.write(`${move(this.row, "A")}\r\x1b[J${this.prompt}${this.line}${wrap}${back}`);
+    // Each character takes one column.
+    const line = this.line.replaceAll("\t", " ");
+    this.screen.write(`${move(this.row, "A")}\r\x1b[J${this.prompt}${line}${wrap}${back}`);
     this.row = row;
   }
 

@@ -9,7 +9,7 @@ import { checkReport } from "../../report/check-report.ts";
 import type { LabStatus, PageMessage, Send } from "../messages.ts";
 import type { LabSource } from "../work.ts";
 import { openFiles } from "./dropped-files.ts";
-import { hostPorts, hostWalk } from "./host.ts";
+import { hostAnswer, hostPorts, hostWalk } from "./host.ts";
 import { loadSource, problemOf, quietSubject } from "./lab-source.ts";
 import { Session } from "./session.ts";
 
@@ -42,17 +42,13 @@ function handle(message: PageMessage): void {
       session = new Session(message.work, WALL_CLOCK, send);
     });
     send({ kind: "status", status: { problem, ...(problem !== null && { progress: null }) } });
-    session?.start();
+    session?.start(message.typeahead);
   } else if (message.kind === "validate") send({ kind: "status", status: validation(message.lab) });
   else if (message.kind === "read") send(openFiles(message.files, message.stitchOptions));
   else if (message.kind === "host-ports")
     send({ kind: "status", status: { ports: hostPorts(message.files, WALL_CLOCK.nowMs) } });
-  else if (message.kind === "host-walk")
-    send({
-      kind: "walk",
-      row: message.row,
-      capture: hostWalk(message.files, message.row.command, message.row.probe!),
-    });
+  else if (message.kind === "host-check") send({ kind: "host-answer", ...hostAnswer(message.files) });
+  else if (message.kind === "host-walk") send({ kind: "walk", ...hostWalk(message.files, message.row) });
   else if (message.kind === "find-fix") {
     const { lab, request } = message.query;
     const explanation = answer(EXPLAIN, quietSubject(loadSource(lab)), {

@@ -2,6 +2,7 @@
 
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { Process } from "../../host/process.ts";
+import { type RequestData, requestData, requestsOf } from "../../host/spans.ts";
 import { causeOf } from "../../inspect/command/faults.ts";
 import { Observation } from "../../inspect/command/observation.ts";
 import { isMistyped, isRequest } from "../../inspect/diagnosis/command-line.ts";
@@ -14,6 +15,7 @@ import type { ShellResult } from "../../lab/live/results.ts";
 import { formatDoubts } from "../../lab/verdict.ts";
 import { mapOnly, reportCapture } from "../../report/capture.ts";
 import type { ReportCapture } from "../../report/model.ts";
+import { spanRows } from "../../report/span-rows.ts";
 import type { LiveView, RequestSummary } from "../messages.ts";
 import type { JournalCommand, JournalEntry } from "../work.ts";
 
@@ -47,7 +49,12 @@ export interface LoggedRequest {
   /** The process of its background job, once the prompt has returned. */
   job: Process | null;
   /** null while it runs. */
-  end: ({ readonly result: CommandResult } & Pick<RequestSummary, "causes" | "state">) | null;
+  end:
+    | ({ readonly result: CommandResult; readonly hops: readonly RequestData[] } & Pick<
+        RequestSummary,
+        "causes" | "state"
+      >)
+    | null;
 }
 
 /** Reports whether a TCP connection is older than its capture, like one whose server still retransmits a SYN ACK. */
@@ -127,10 +134,13 @@ export class RequestLog {
     const end = {
       result: typedResult(machine, text, result, capture.startedNs, this.live.lab.sim.now),
       causes,
+      hops: this.hopsOf(request),
     };
     const { connections } = this.packetsOf({ ...request, end: { ...end, state: "ok" } });
     const isClean = connections.every(({ keyPacket }) => keyPacket < 0);
-    request.end = { ...end, state: causes.length > 0 ? "failed" : isClean ? "ok" : "lossy" };
+    // A client can exit with 0 after the status 502.
+    const hasFailed = causes.length > 0 || end.hops.some(({ failedCall }) => failedCall !== undefined);
+    request.end = { ...end, state: hasFailed ? "failed" : isClean ? "ok" : "lossy" };
     // What happened meanwhile may be the cause.
     const meanwhile = this.journal.slice(request.origin.entries);
     if (meanwhile.some((one) => "text" in one || one.terminal !== request.entry.terminal))
@@ -183,7 +193,12 @@ export class RequestLog {
 
   view(): LiveView {
     const request = this.find(this.selected);
-    return { request: request?.id ?? -1, capture: this.packetsOf(request) };
+    const spans = request === undefined ? [] : spanRows(this.hopsOf(request));
+    return { request: request?.id ?? -1, capture: this.packetsOf(request), spans };
+  }
+
+  private hopsOf({ machine, capture, end }: LoggedRequest): readonly RequestData[] {
+    return end?.hops ?? requestsOf(this.live.lab.sim, machine, capture.startedNs).map(requestData);
   }
 
   private now(): LoggedRequest["origin"] {
@@ -195,8 +210,11 @@ export class RequestLog {
     const { lab } = this.live;
     if (request === undefined) return mapOnly(lab, "request");
     const { machine, text, capture, concurrent, end } = request;
+    // A call can use a connection that is older than the command.
+    const spans = new Set<unknown>(spanRows(this.hopsOf(request)).map(({ span }) => span));
     const isOwn = (_: number, connection: Connection) =>
-      !isLeftover(connection) && !concurrent.has(connection.at.machine);
+      (!isLeftover(connection) && !concurrent.has(connection.at.machine)) ||
+      connection.packets.some(({ path }) => spans.has(path.trace.origin.label));
     const command = end?.result ?? typedResult(machine, text, NO_OUTPUT, capture.startedNs, lab.sim.now);
     return reportCapture(lab, capture, [command], null, isOwn);
   }

@@ -11,12 +11,15 @@ import type { ShellResult } from "../../lab/live/results.ts";
 import { PromptGroup } from "../../prompt/prompt-group.ts";
 import { withTimeLimit } from "../../prompt/typed-commands.ts";
 import { MapBuilder } from "../../report/network-map.ts";
+import { plannedInText } from "../../userland/shell/runtime/planned-programs.ts";
+import { roleOf } from "../../userland/shell/runtime/program-roles.ts";
 import type { InnerShell } from "../../userland/shell/runtime/tty.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { downloadsOf } from "../lab-files.ts";
-import type { LabStatus, PageMessage, Send } from "../messages.ts";
+import type { LabStatus, PageMessage, Send, Typeahead } from "../messages.ts";
 import { hasApplied, type JournalEntry, NEW_TERMINAL, nextGuideIndex, type Work } from "../work.ts";
 import { loadSource } from "./lab-source.ts";
+import { parametersOf } from "./parameters.ts";
 import { portTable } from "./port-table.ts";
 import { Replay, successors } from "./replay.ts";
 import { retryOnRepairedPath } from "./retry.ts";
@@ -57,7 +60,7 @@ export class Session {
   private revision = 0;
   /** The inner shells that the lab file has opened for its later commands. */
   private readonly guideShells = new WeakSet<InnerShell>();
-  /** The journal that the page has, as JSON. */
+  /** The journal and the typeahead that the page has, as JSON. */
   private sentJournal: string;
   /** While true, the page has more of the journal than the log does. */
   private isRestoring = false;
@@ -66,7 +69,7 @@ export class Session {
   constructor(work: Work, wall: WallClock, send: Send) {
     this.work = work;
     this.send = send;
-    this.sentJournal = work.earlierGuide === undefined ? JSON.stringify(work.journal) : "";
+    this.sentJournal = work.earlierGuide === undefined ? `${JSON.stringify(work.journal)}{}` : "";
     this.run = new LabFileRun(loadSource(work), { traces: true, recordRun: false });
     this.live = this.run.live;
     this.recording = boundedCapture(this.live.lab, WHOLE_SESSION, MAX_RECORDED_FRAMES);
@@ -80,15 +83,20 @@ export class Session {
   }
 
   /** Repeats the journal, or else runs the setup commands, and starts the clock. */
-  start(): void {
+  start(typeahead: Typeahead = {}): void {
     const { journal, setup, earlierGuide } = this.work;
     const guide = this.run.labFile.commands.map(({ machine, text, block }) => ({
       machine,
       command: text,
       block,
       isRequest: machine !== "lab" && namesClient(text),
+      isChange: machine !== "lab" && plannedInText(text).some((program) => roleOf(program) !== "query"),
     }));
-    this.update({ guide, terminals: [...this.terminals.prompts.keys()] });
+    this.update({
+      guide,
+      parameters: parametersOf(this.work.text),
+      terminals: [...this.terminals.prompts.keys()],
+    });
     // Time starts with the first command, so that the lab file's commands give the same packets as `meshwire run`.
     this.group.isHeld = true;
     this.isRestoring = journal.length > 0;
@@ -104,6 +112,7 @@ export class Session {
       this.send({ kind: "reveal", terminal: guide[0].machine });
     this.isRestoring = false;
     this.startClock();
+    for (const [terminal, keys] of Object.entries(typeahead)) this.press(terminal, keys);
     const refresh = () => {
       this.refresh();
       this.group.wall.setTimer(refresh, REFRESH_MS);
@@ -152,8 +161,10 @@ export class Session {
   private refresh(): void {
     const { requests } = this.log;
     const journal = JSON.stringify(this.log.journal);
-    if (journal !== this.sentJournal) this.send({ kind: "journal", journal: this.log.journal });
-    this.sentJournal = journal;
+    const typeahead = this.terminals.typeahead();
+    const stored = journal + JSON.stringify(typeahead);
+    if (stored !== this.sentJournal) this.send({ kind: "journal", journal: this.log.journal, typeahead });
+    this.sentJournal = stored;
     requests.collectJobs();
     const state = journal + JSON.stringify(new MapBuilder(this.live.lab).map()).replace(COUNTDOWN, "");
     if (state !== this.state) this.revision++;
@@ -172,7 +183,8 @@ export class Session {
   private press(terminal: string, keys: string): void {
     const { length } = this.log.journal;
     this.terminals.prompts.get(terminal)?.keys.press(keys);
-    if (this.log.journal.length > length) this.group.wall.setTimer(() => this.refresh(), STORE_MS);
+    if (this.log.journal.length > length || keys.includes("\r"))
+      this.group.wall.setTimer(() => this.refresh(), STORE_MS);
   }
 
   private commandEnded(): void {

@@ -5,7 +5,7 @@ import type { PromptGroup } from "../../prompt/prompt-group.ts";
 import type { Screen } from "../../prompt/screen.ts";
 import { colours } from "../../questions/output.ts";
 import { COLUMNS } from "../../util/wrap.ts";
-import type { Send } from "../messages.ts";
+import type { Send, Typeahead } from "../messages.ts";
 import { AnsiLineEditor } from "./line-editor.ts";
 import type { SessionLog } from "./session-log.ts";
 
@@ -47,6 +47,11 @@ export class Terminals {
   /** Sets the width of all terminals. Programs see it from their next command on. */
   resize(columns: number): void {
     this.columns = columns;
+  }
+
+  typeahead(): Typeahead {
+    const all = [...this.prompts].map(([name, { keys }]) => [name, keys.pending]);
+    return Object.fromEntries(all.filter(([, keys]) => keys !== ""));
   }
 
   /** Sends the pending output to the page. */

@@ -34,7 +34,7 @@ test.each([
       "b$ iptables -A INPUT -m limit --limit 1/hour --limit-burst 2 -j DROP",
       "a$ nc -z b 80; sleep 1",
     ],
-    "2 of 8 packets were lost and had to be retransmitted. The first was dropped at b: rule 1 of filter INPUT: -m limit --limit 1/hour --limit-burst 2 -j DROP",
+    "2 of 8 packets were lost. The first was dropped at b: rule 1 of filter INPUT: -m limit --limit 1/hour --limit-burst 2 -j DROP",
   ],
   [
     ["b$ ip neigh add 10.1.0.10 lladdr 02:00:00:00:00:99 dev eth0", ping("b")],

@@ -99,12 +99,23 @@ function SegmentLabel({ bar, map, layout }: DrawingProps & { bar: Bar }) {
   );
 }
 
-/** The numbers of a plan's steps end at the card's top right. Those that do not fit go into rows above. */
-function markPosition(card: Card, fromLast: number): string {
-  const spacing = 19;
-  const right = card.w - 26;
-  const perRow = Math.floor(right / spacing) + 1;
-  return `translate(${right - spacing * (fromLast % perRow)} ${-2 - spacing * Math.floor(fromLast / perRow)})`;
+/** The numbers of a plan's steps take one row at the card's top right, so that they cover no label above it. */
+function PlanMark({ card, steps }: { card: Card; steps: readonly number[] }) {
+  const text = steps
+    .filter((number) => !steps.includes(number - 1) || !steps.includes(number + 1))
+    .map(
+      (number, i, ends) =>
+        `${i === 0 ? "" : ends[i - 1] < number - 1 && steps.includes(number - 1) ? "-" : ","}${number}`,
+    )
+    .join("");
+  const width = textWidth(text) + 9;
+  return (
+    <g class="plan-mark" transform={`translate(${card.w - 18 - width / 2} -2)`}>
+      <title>{`Steps of the plan that change this machine: ${text}`}</title>
+      <rect x={-width / 2} y={-7} width={width} height={14} rx={2} />
+      <text y={4}>{text}</text>
+    </g>
+  );
 }
 
 function Machine(props: DrawingProps & { card: Card }) {
@@ -142,13 +153,7 @@ function Machine(props: DrawingProps & { card: Card }) {
       {card.cells.map((cell, i) => (
         <CellView key={i} cell={cell} {...props} />
       ))}
-      {mark?.steps.map((number, i, all) => (
-        <g key={number} class="plan-mark" transform={markPosition(card, all.length - 1 - i)}>
-          <title>{`Step ${number} of the plan changes ${name}`}</title>
-          <rect x={-8} y={-8} width={16} height={16} rx={2} />
-          <text y={4}>{number}</text>
-        </g>
-      ))}
+      {mark !== undefined && mark.steps.length > 0 && <PlanMark card={card} steps={mark.steps} />}
     </g>
   );
 }
