@@ -172,6 +172,7 @@ test("a further run starts no task without the constraint to its data", () => {
   const steps = changes.flatMap((one) => one.steps);
   const upToStop = steps.slice(0, steps.findIndex(({ line }) => line.includes("--replicas 0")) + 1);
   expect(trial.apply(upToStop)).toBeNull();
+  sh("n1$ sleep 15");
   sh("n1$ docker service update -d --constraint-rm node.hostname==n1 --constraint-rm node.hostname==n2 db");
   expect(apply(changes)).toContain("--constraint-add");
   expect(sh("n1$ docker service ls --format '{{.Name}} {{.Replicas}}'")).toBe("db 0/0\nweb 2/2\n");
