@@ -1,5 +1,6 @@
 /** The plan of a lab around a user's files. A reader fills it, and `render.ts` writes it as a lab file. */
-import { dirname, relative, resolve, sep } from "node:path";
+import { existsSync, realpathSync } from "node:fs";
+import { dirname, join, relative, resolve, sep } from "node:path";
 import { MAX_COMMAND_LINES } from "../lab/file/block.ts";
 import type { Replacement } from "../lab/file/front-matter.ts";
 import type { Topology } from "../lab/file/topology.ts";
@@ -145,8 +146,11 @@ export function namesInPlace(files: readonly string[], { path, nameInLab }: Inpu
   return files.map((file) => {
     const name = nameInLab(dirname(path)) === null ? null : nameInLab(file);
     if (name !== null) return name;
+    // A link can lead out of the directory that holds it.
+    const real = (one: string): string => (existsSync(one) ? realpathSync(one) : one);
+    const root = commonDirectory([join(real(dirname(path)), "lab"), ...files.map(real)]);
     throw new FileError(
-      `${file}: a proxy's configuration may hold secrets, so the lab reads it in place; create the lab file in ${commonDirectory([path, ...files])}`,
+      `${file}: a proxy's configuration may hold secrets, so the lab reads it in place; create the lab file in ${root}`,
     );
   });
 }

@@ -1,5 +1,5 @@
 /** Tests `meshwire new --from` on stack files, by running the labs that it writes. */
-import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { stringify } from "yaml";
@@ -473,4 +473,24 @@ test.each(["labs/lab.md", "app/lab.md"])("%s takes no part of a password for a v
   expect(failed).toEqual(name === "app/lab.md" ? [] : [expect.stringContaining("lacks the command")]);
   expect(text).not.toMatch(/hidden/i);
   expect(text.match(/(?<=export )\w+/g)).toEqual(["TAG", "WEB_PORT", "FROM_FILE", "REQUIRED"]);
+});
+
+test("a proxy's file that is a link names the directory that also holds its target", () => {
+  const directory = mkdtempSync(join(root, "link"));
+  for (const name of ["app", "conf"]) mkdirSync(join(directory, name));
+  writeFileSync(join(directory, "conf/a.conf"), "server { return 200 ok; }");
+  // Windows makes a junction without privileges.
+  symlinkSync(join(directory, "conf"), join(directory, "app/conf"), "junction");
+  const web = {
+    image: "nginx",
+    ports: ["80:80"],
+    configs: [{ source: "a", target: "/etc/nginx/conf.d/default.conf" }],
+  };
+  const stack = join(directory, "app/stack.yml");
+  writeFileSync(stack, stringify({ services: { web }, configs: { a: { file: "conf/a.conf" } } }));
+  expect(() => runLabFrom(join(directory, "app/lab.md"), stack)).toThrow(
+    expect.objectContaining({
+      message: expect.toSatisfy((text) => text.endsWith(` in ${realpathSync(directory)}`)),
+    }),
+  );
 });
