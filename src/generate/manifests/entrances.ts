@@ -323,7 +323,13 @@ export class Entrances {
         : sh`curl -sS -m 5 ${name}:${port} | grep -E 'RemoteAddr|client_address'`;
       const command =
         protocol === "UDP" ? sh`sh -c ${`echo hello | nc -u -w 2 ${name} ${port}`} | grep from=` : overTcp;
-      steps.push(kubectl(namespace, `exec lab-client -- ${command}`, hasPolicy ? [] : undefined));
+      steps.push(
+        kubectl(
+          namespace,
+          `exec lab-client -- ${command}${hasPolicy ? " || true" : ""}`,
+          hasPolicy ? [] : undefined,
+        ),
+      );
     }
     const policy = hasPolicy
       ? " A NetworkPolicy may reject that pod on purpose, so only the endpoints are checked."
