@@ -244,7 +244,8 @@ function endingLines({ machines, plan, items, notes }: Script): string[] {
 
 /** Stops before the first login, unless the operator has named each service. */
 const consentLines = (discards: readonly Discard[]): string[] => [
-  ...folded(`for name in ${command(...discards.map(({ service }) => service))}; do`),
+  ...folded(command("set", "--", ...discards.map(({ service }) => service))),
+  'for name in "$@"; do',
   '  case ",$discard," in *",$name,"*) continue ;; esac',
   `  ${saying([...discardLines(discards), "This run has changed nothing."])} >&2`,
   "  exit 1",
