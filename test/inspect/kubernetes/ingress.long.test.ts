@@ -158,8 +158,8 @@ testDetector("a policy", (failure) => networkPolicyFault(state, failure), [
   ["no longer selects the pod", "", rejected, unlabelled("jail")],
   ["is not the user's rule", "", `${JAIL} ${connect("10.96.0.80")}`, "n1$ iptables -I FORWARD -j REJECT"],
   [
-    "needs no second peer for a masqueraded pod",
-    /NAT replaced.*"from":\[\{"ipBlock":\{[^}]*\}\}\]/s,
+    "admits no translated address",
+    /^(?!.*ipBlock).*NAT replaced/s,
     `${inside(lab, "n2", "pod-web")} ${connect("192.168.1.11", 30080)}`,
   ],
 ]);
