@@ -17,11 +17,12 @@ export function inScriptTerms(lab: Lab, explanation: Explanation): Explanation {
     ...(rivals && { rivals: reworded(rivals) }),
     ...(obstacle && { obstacle: withUplinkRoles(lab, obstacle) }),
     ...(rejected && {
-      rejected: rejected.map(({ change, commands, rule, harm }) => ({
+      rejected: rejected.map(({ change, commands, rule, harm, effects }) => ({
         change: withUplinkRoles(lab, change),
         commands: typed(commands),
         rule,
         harm: withUplinkRoles(lab, harm),
+        ...(effects && { effects: reworded(effects) }),
       })),
     }),
     causes: causes.map((cause) => ({

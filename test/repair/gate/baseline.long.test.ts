@@ -61,7 +61,11 @@ test.each([
       disruptions: [],
       notes: [],
       added: [],
-      ...(protocol === "icmp" && { rule: "stopped-ping", harm: "it stops the pings from app to 10.1.0.20" }),
+      ...(protocol === "icmp" && {
+        rule: "stopped-ping",
+        harm: "it stops the pings from app to 10.1.0.20",
+        difference: expect.any(Function),
+      }),
     });
   },
 );
