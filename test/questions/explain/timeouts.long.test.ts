@@ -10,6 +10,9 @@ import { PROBLEMS, problemSource } from "./problems.ts";
 /** That of curl, wget, or a test of a port with nc. */
 const TIMEOUT = /(?<= -m | -T |nc -z -w )\d+/g;
 
+/** Its fault ends by itself within the long timeout. */
+const HEALING = "floating-address-moves";
+
 function causeWithin(seconds: number, loaded: LoadedLabFile, machine: string, command: string) {
   const [fault] = attemptAfter(loaded, { machine, command: command.replace(TIMEOUT, `${seconds}`) }).faults;
   return fault && `${fault.code} on ${fault.machine}`;
@@ -17,7 +20,7 @@ function causeWithin(seconds: number, loaded: LoadedLabFile, machine: string, co
 
 test.each(
   sampled(
-    Object.keys(PROBLEMS).filter((name) => PROBLEMS[name][1].match(TIMEOUT)),
+    Object.keys(PROBLEMS).filter((name) => name !== HEALING && PROBLEMS[name][1].match(TIMEOUT)),
     12,
   ),
 )("%s has one cause with a short and a long timeout", (name) => {
