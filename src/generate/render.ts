@@ -180,6 +180,7 @@ const LEGEND =
   "A command fails unless it prints the lines below it. `[0]` is its exit status.\n`meshwire reach FILE --from client` lists every exposed port.";
 
 const CALLS_COMMENT = "# What each request does. `times` is the number of round trips of a call.";
+const CALLS_EXAMPLE = "# No setting names a call. To add one: [{ from: WORKLOAD, to: db:5432 }]";
 
 /** The keys that users edit come before the machines, which take many lines. */
 function frontMatterOf(plan: LabPlan): string[] {
@@ -191,7 +192,7 @@ function frontMatterOf(plan: LabPlan): string[] {
   return [
     network.segments,
     parameterLines(plan).join("\n"),
-    [...(calls?.length ? [CALLS_COMMENT] : []), ...(calls ? [yamlText({ calls })] : [])].join("\n"),
+    calls ? `${calls.length > 0 ? CALLS_COMMENT : CALLS_EXAMPLE}\n${yamlText({ calls })}` : "",
     network.machines,
     Object.keys(keys).length === 0 ? "" : yamlText(keys),
   ];

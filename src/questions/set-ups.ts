@@ -36,6 +36,9 @@ function comparingOption(name: string, { grid, default: first }: Parameter): str
   return `--set ${userWord(`${name}=${[...values].join()}`)}`;
 }
 
+/** A generated lab has a parameter for each of its workloads. */
+const MAX_LISTED_DEFAULTS = 3;
+
 /**
  * Names the parameters that have one value in all set-ups, which no row shows, and with `advises` says how to compare
  * others. Returns "" if there are none.
@@ -49,10 +52,13 @@ export function sharedText(
   const varied = variedNames(setUps);
   const names = Object.keys(parameters).filter((name) => name !== "seed" && !varied.includes(name));
   if (names.length === 0) return "";
-  const values = names.map((name) => {
-    const isDefault = String(declared.get(name)?.default) === String(parameters[name]);
-    return `${name}=${userWord(String(parameters[name]))}${isDefault ? " (default)" : ""}`;
-  });
+  const isDefault = (name: string): boolean =>
+    String(declared.get(name)?.default) === String(parameters[name]);
+  const defaults = names.filter(isDefault).length;
+  const values = names
+    .filter((name) => defaults <= MAX_LISTED_DEFAULTS || !isDefault(name))
+    .map((name) => `${name}=${userWord(String(parameters[name]))}${isDefault(name) ? " (default)" : ""}`);
+  if (defaults > MAX_LISTED_DEFAULTS) values.push(`the defaults of ${defaults} parameters`);
   const measured = `Measured with ${values.join(", ")}.`;
   if (!advises) return measured;
   const options = names.flatMap(

@@ -66,3 +66,11 @@ test.each<[Record<string, Value>[], RegExp]>([
   const setUps = values.map((one) => ({ parameters: one }));
   expect(sharedText(setUps, { parameters, seeds: null, measures: [] })).toMatch(text);
 });
+
+test("many defaults are only counted", () => {
+  const parameters = new Map([..."abcde"].map((name) => [name, { default: 0, grid: [0], scale: [0] }]));
+  const setUp = { parameters: { a: 0, b: 1, c: 0, d: 0, e: 0 } };
+  expect(sharedText([setUp], { parameters, seeds: null, measures: [] }, false)).toBe(
+    "Measured with b=1, the defaults of 4 parameters.",
+  );
+});

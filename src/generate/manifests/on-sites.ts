@@ -7,12 +7,14 @@ import type { Constraint } from "../../swarm/manager/scheduler/constraint.ts";
 import { moveFunction } from "../moves.ts";
 import { type Place, type Section, sh } from "../plan.ts";
 import type { Design } from "../sites/clusters.ts";
-import { type Demand, guessLabels, HOSTNAME, LABEL, ROLE } from "../sites/labels.ts";
+import { type Demand, guessLabels, HOSTNAME, LABEL, ROLE, type SiteLabels } from "../sites/labels.ts";
 import { type Application, type Template, titleOf } from "./application.ts";
 import { HOSTNAME_LABEL, type Nodes } from "./cluster.ts";
 import { kubectl } from "./entrances.ts";
 
 const ZONE_LABEL = "topology.kubernetes.io/zone";
+/** Has a node's name in the lab if the manifests know it by another. */
+const NAME_LABEL = "node-name";
 /** All nodes of a cluster usually have the same value. */
 const isPlatform = (label: string): boolean => /^(?:beta\.)?kubernetes\.io\/(?:os|arch)$/.test(label);
 const SERVER_LABEL = /^node-role\.kubernetes\.io\/(?:control-plane|master|etcd)$/;
@@ -43,13 +45,16 @@ function demandOf({ owner, spec }: Template): Demand {
   };
 }
 
-function movingSection(workloads: readonly Template[], design: Design, letterLabel: string): Section {
-  const field = `.metadata.labels.${HOSTNAME_LABEL.replace(".", "\\.")}`;
+function movingSection(
+  workloads: readonly Template[],
+  { design, letterLabel }: SiteLabels,
+  nameLabel: string,
+): Section {
   const patch = `{"spec":{"template":{"spec":{"nodeName":"","nodeSelector":'$1'}}}}`;
   const definition = moveFunction(
     design,
     `key=${letterLabel}`,
-    `key=${HOSTNAME_LABEL}; \\\n    to=$(kubectl get node "$to" -o jsonpath='{${field}}') || return`,
+    `kubectl get node "$to" >/dev/null || return; key=${nameLabel}`,
     `select_nodes null "$@" && \\\n    select_nodes "{\\"$key\\":\\"$to\\"}" "$@"`,
   );
   const { machine } = kubectl(undefined, "");
@@ -75,11 +80,11 @@ export function placeOnSites(app: Application, sites: Design): SitePlacement {
   const platform = app.templates
     .flatMap(({ spec }) => Object.entries(spec.nodeSelector ?? {}))
     .filter(([label]) => isPlatform(label));
+  const isRenamed = design.nodes.some((node) => labels.hostnameOf(node) !== node.name);
   const nodes: Nodes = new Map(
     design.nodes.map((node) => {
-      const hostname = labels.hostnameOf(node);
-      const renamed = hostname === node.name ? [] : [[HOSTNAME_LABEL, hostname]];
-      return [node.name, Object.fromEntries([...labels.labelsOf(node), ...platform, ...renamed])];
+      const names = isRenamed && { [HOSTNAME_LABEL]: labels.hostnameOf(node), [NAME_LABEL]: node.name };
+      return [node.name, { ...Object.fromEntries([...labels.labelsOf(node), ...platform]), ...names }];
     }),
   );
   for (const template of app.templates) {
@@ -101,7 +106,7 @@ export function placeOnSites(app: Application, sites: Design): SitePlacement {
     placed: new Map(workloads.map(demandOf).map((demand) => [demand.name, labels.placeOf(demand)])),
     before: [{ text: "A volume stays on its first node, so no pod starts yet.", steps: onAll("cordon") }],
     after: [
-      movingSection(workloads, design, labels.letterLabel),
+      movingSection(workloads, labels, isRenamed ? NAME_LABEL : HOSTNAME_LABEL),
       { text: "Start the pods.", steps: onAll("uncordon") },
     ],
   };
