@@ -203,3 +203,31 @@ test.each([
     state === "back" ? [] : [expect.stringMatching(/failed again 3 times.*firewall of srv/)],
   );
 });
+
+const behind = (nat: string, request: string, ...lines: string[]): Setting => ({
+  request,
+  source: `---
+segments: { home: { subnet: 192.168.1.0/24 }, wan: { subnet: 203.0.113.0/24 } }
+machines:
+  gw: { home: 192.168.1.1, wan: 203.0.113.3, nat: ${nat} }
+  client: { home: 192.168.1.9 }
+  srv: { wan: 203.0.113.254 }
+---
+~~~console
+${lines.join("\n")}
+~~~
+`,
+});
+const WEB_SERVER = "srv$ whoami --port 80 &";
+const ALLOW_LIST = "srv$ iptables -A INPUT -p tcp ! -s 203.0.113.3 -j DROP";
+
+test.each([
+  ["home", "http://srv/", [WEB_SERVER], "back"],
+  ["cgnat", "http://srv/", [WEB_SERVER, ALLOW_LIST], "lost"],
+  ["linux", "http://srv/", [WEB_SERVER, ALLOW_LIST], undefined],
+  ["home", "http://203.0.113.3/", ["gw$ whoami --port 80 &"], undefined],
+])("behind %s, the row of a new address for %s after %j is %s", async (nat, url, lines, state) => {
+  const { runs } = await load(behind(nat, url, ...lines));
+  expect(runs.length).toBeGreaterThan(1);
+  expect(runs.find(({ failure }) => failure === "new address gw")?.recovery?.state).toBe(state);
+});

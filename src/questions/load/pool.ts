@@ -20,8 +20,8 @@ export function smallPoolCause(
 type Dispatch = (request: Request, process: Process | null) => void;
 
 export class ConnectionPool {
-  /** The requests that have a connection. */
-  readonly busy = new Set<Request>();
+  /** The number of requests that have a connection. */
+  busy = 0;
   /** The number of requests that have found every connection busy. */
   delayed = 0;
   private readonly free: (Process | null)[];
@@ -45,7 +45,9 @@ export class ConnectionPool {
   /** Call it once a request has ended, and its connection is idle or closed. Further calls do nothing. */
   release(request: Request): void {
     if (this.waiting[0] === request) this.waiting.shift();
-    if (!this.busy.delete(request)) return;
+    if (!request.isPooled) return;
+    request.isPooled = false;
+    this.busy--;
     // The oldest request would time out on the connection and break it, so a backlog would outlast its outage.
     const next = this.waiting.pop();
     if (next === undefined) this.free.push(request.process);
@@ -53,7 +55,8 @@ export class ConnectionPool {
   }
 
   private lend(request: Request, process: Process | null): void {
-    this.busy.add(request);
+    request.isPooled = true;
+    this.busy++;
     this.dispatch(request, process);
   }
 }

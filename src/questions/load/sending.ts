@@ -60,8 +60,8 @@ export class Sending {
   readonly loss: DeclaredLoss;
   readonly watch: ConditionsWatch;
   readonly calls: CallTally;
-  /** The requests from `counted` up to `sent`, by number. */
-  private readonly open = new Map<number, Request>();
+  /** The requests from `counted` up to `sent`, by number. A Map would keep those that it has deleted alive. */
+  private readonly open: (Request | undefined)[] = [];
   private sent = 0;
   counted = 0;
   private readonly justFailed: Request[] = [];
@@ -113,7 +113,7 @@ export class Sending {
     const { lab, client } = this;
     const request = new Request(this.sent, lab.sim.now);
     if (this.plan.protocol === "udp") request.flow = "new";
-    this.open.set(request.index, request);
+    this.open[request.index] = request;
     client.send(request);
     lab.wait(this.plan.timeoutNs);
     while (request.endNs === null && lab.sim.now < request.startNs + timeoutNs) lab.wait(STEP_NS);
@@ -131,10 +131,14 @@ export class Sending {
     } finally {
       onEnd();
       for (const machine of lab.machines.values()) machine.observer = null;
-      for (const request of this.open.values()) if (request.endNs === null) this.client.expire(request);
+      for (const request of this.underWay()) if (request.endNs === null) this.client.expire(request);
       this.client.closeIdle();
       this.sampler.release(Infinity);
     }
+  }
+
+  private underWay(): Request[] {
+    return this.open.slice(this.counted).filter((request): request is Request => request?.endNs === null);
   }
 
   private observerOf(machine: Machine): MachineObserver {
@@ -147,7 +151,7 @@ export class Sending {
         this.hasReaction = true;
       },
       served: (sk, index, source, workNs = 0, server) => {
-        const request = this.open.get(index);
+        const request = this.open[index];
         if (request?.endNs !== null) return;
         if (server !== undefined) this.calls.callers.add(server, false);
         this.serverNs = Math.max(this.serverNs, workNs);
@@ -155,42 +159,42 @@ export class Sending {
         request.backend = backendOf(sk);
         request.server = { machine: machine.name, services: this.services.servicesAt(sk.ns) };
       },
-      spanOf: (index) => this.open.get(index)?.span ?? null,
+      spanOf: (index) => this.open[index]?.span ?? null,
     };
   }
 
   private step(onProgress: (sent: number) => void): void {
     const { lab, plan, schedule, sampler, startNs } = this;
     const sendNs = this.sent < plan.requests ? startNs + startNsOf(this.sent, plan.rate) : Infinity;
-    const oldest = this.open.get(this.counted);
+    const oldest = this.open[this.counted];
     const deadlineNs = (oldest?.startNs ?? Infinity) + plan.timeoutNs;
     const now = Math.min(sendNs, deadlineNs, startNs + schedule.nextNs, lab.sim.now + STEP_NS);
     this.loss.wait(now - lab.sim.now);
     if (now === deadlineNs && oldest?.endNs === null) this.client.expire(oldest);
     for (const request of this.justFailed.splice(0)) sampler.examine(request);
-    while (this.counted < this.sent && this.open.get(this.counted)?.endNs !== null) this.countNext();
+    while (this.counted < this.sent && this.open[this.counted]?.endNs !== null) this.countNext();
     if (this.isDead) return;
-    sampler.release(this.open.get(this.counted)?.startNs ?? now);
+    sampler.release(this.open[this.counted]?.startNs ?? now);
     // A command also breaks the requests that are under way.
     if (this.hasReaction || sampler.expectsFailure || now + this.lastTookNs >= startNs + schedule.nextNs)
       sampler.anticipate();
     this.hasReaction = false;
     if (now - startNs <= plan.durationNs && schedule.poll(now - startNs)) sampler.afterChange();
     while (startNs + schedule.nextNs <= now) {
-      sampler.beforeCommand([...this.open.values()].filter(({ endNs }) => endNs === null));
+      sampler.beforeCommand(this.underWay());
       schedule.startNext();
     }
     if (now < sendNs) return;
     if (this.sent % PROGRESS_REQUESTS === 0) onProgress(this.sent);
     this.outlook.beforeRequest(this.sent, this.counted > 0);
     const request = new Request(this.sent++, now);
-    this.open.set(request.index, request);
+    this.open[request.index] = request;
     this.client.send(request);
   }
 
   private countNext(): void {
-    const request = this.open.get(this.counted)!;
-    this.open.delete(this.counted++);
+    const request = this.open[this.counted]!;
+    this.open[this.counted++] = undefined;
     const cause = this.services.examine(request);
     const counted: Request = cause === null ? request : { ...request, failure: "other service", cause };
     this.tally.add(counted);

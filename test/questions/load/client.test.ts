@@ -41,7 +41,7 @@ test("an idle connection carries the next request, and the client owns only its 
 });
 
 test("a server that announces its close gets a second for it", () => {
-  const response = JSON.stringify("HTTP/1.1 399 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+  const response = JSON.stringify("HTTP/1.1 299 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
   type(live, `web$ (printf ${response}; sleep 5) | nc -l -p 81 >seen & sleep 1`);
   const { request } = send({ url: "web:81", host: "shop", keepAlive: true });
   expect([request.failure, processes()]).toEqual([null, 1]);

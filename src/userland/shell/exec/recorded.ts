@@ -34,7 +34,7 @@ function noteChange({ context, process: own }: RunningShell, program: ProgramRun
   const kind = changedPart(program);
   if (kind !== undefined) programs!.noteChange({ kind, ns, words, unit: own.unit });
   else if (context.tools.has(program.name) && !MANAGES_BOOT.test(program.name))
-    for (const process of machine.running)
+    for (const process of machine.processes)
       if (process.comm === program.name && process.startedNs >= startNs && process !== own)
         programs!.noteChange({ kind: "process", ns, words, process });
 }

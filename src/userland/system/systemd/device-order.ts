@@ -121,7 +121,7 @@ export class DeviceOrder implements DeviceListener, UnitWatcher {
     const { machine, ns } = this;
     const mustExist = (addr: IpAddr): boolean =>
       addr !== 0 && ns.sysctl.find(`net.ipv${isIp6(addr) ? 6 : 4}.ip_nonlocal_bind`) !== "1";
-    for (const process of machine.running) {
+    for (const process of machine.processes) {
       const unit = process.comm === "docker-proxy" ? "docker" : process.unit;
       for (const sk of process.fdTable?.files ?? [])
         if (unit !== null && sk?.ns === ns && sk.daddr === 0 && mustExist(sk.rcvSaddr))
