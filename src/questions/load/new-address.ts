@@ -3,7 +3,7 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
 import type { NatPreset } from "../../engine/nat-gateway/options.ts";
-import { formatIpPrefix, type IpAddr, ipAdd, ipNetwork } from "../../engine/wire/ip-address.ts";
+import { formatIpPrefix, type IpAddr, ipAdd, ipNetwork, parseIp } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { senderOf } from "../../lab/sender.ts";
 import { lookUp } from "../ends.ts";
@@ -28,6 +28,7 @@ function freeAddress(lab: Lab, dev: NetDevice): IpAddr | undefined {
 
 /** A client that calls the gateway's own address would need dynamic DNS, which a lab lacks. */
 function isCalled(lab: Lab, { machine, netns, url }: LoadPlan, name: string, addr: IpAddr): boolean {
+  if (parseIp(url.host) === addr) return true;
   const found = lookUp(lab, senderOf(lab, `${machine}/${netns}`), url.host);
   return Array.isArray(found) ? found.includes(addr) : url.host === name;
 }
