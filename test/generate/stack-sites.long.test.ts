@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { stringify } from "yaml";
 import { readLabFile } from "../../src/cli/io/files.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
+import { typedLinesOf } from "../../src/repair/trial/typed-lines.ts";
 import { meshwire } from "../cli/in-process.ts";
 import { tempDirectory } from "../cli/program.ts";
 import { deployment, type Files, manifests, service, writeProject } from "../cli/projects.ts";
@@ -35,6 +36,8 @@ function play(lab: string, values: Record<string, string> = {}) {
   run.run();
   expect(run.results.filter(({ ok }) => ok === false).map(({ result }) => result.text)).toEqual([]);
   expect(run.judgement.doubts).toEqual([]);
+  // Such lines would keep the trial of a plan from rebooting the node.
+  expect(run.live.lab.orchestrators.nodes().flatMap(({ name }) => typedLinesOf(run, name))).toEqual([]);
   return (machine: string, command: string): string => run.live.shell(machine, command).stdout.trim();
 }
 
@@ -223,12 +226,17 @@ test("manifests run on sites, with zones, a local volume that moves, and two loa
   const objects = [
     ...[claim, db, service("db", 5432, {})],
     ...web("shop", { "topology.kubernetes.io/zone": "b", "kubernetes.io/os": "linux" }),
+    { ...deployment("agent", { image: "traefik/whoami" }), kind: "DaemonSet" },
     ...web("blog", { "kubernetes.io/hostname": "old" }),
   ];
   const files = { "k8s/all.yaml": objects.map((one) => stringify(one)).join("---\n") };
-  const type = play((await create(files, `${THREE} --connect wireguard`)).lab, { db: "c", blog: "b1" });
-  const placed = type("a1", "kubectl get pods -o wide").match(/^(?:blog|db|shop)-.*/gm)!;
-  expect(placed.map((line) => line.slice(-2))).toEqual(["b1", "c1", "b1"]);
+  const type = play((await create(files, `${THREE} --connect wireguard`)).lab, {
+    db: "c",
+    blog: "b1",
+    agent: "a",
+  });
+  const placed = type("a1", "kubectl get pods -o wide").match(/^(?:agent|blog|db|shop)-.*/gm)!;
+  expect(placed.map((line) => line.slice(-2))).toEqual(["a1", "b1", "c1", "b1"]);
   for (const command of ["crash a1", "wait 90s"]) type("lab", command);
   expect(type("c1", "kubectl get nodes")).toMatch(/a1 +NotReady/);
   expect(

@@ -50,18 +50,28 @@ function movingSection(
   { design, letterLabel }: SiteLabels,
   nameLabel: string,
 ): Section {
-  const patch = `{"spec":{"template":{"spec":{"nodeName":"","nodeSelector":'$1'}}}}`;
+  const patch = (selector: string): string =>
+    `kubectl patch "$@" --type merge -p \\\n    '{"spec":{"template":{"spec":{"nodeName":"","nodeSelector":${selector}}}}}'`;
+  // Without the scaling, a pod of the former template would start first, and take the volume.
+  const scale = (count: string): string =>
+    `{ [ $3 = daemonset ] || kubectl scale "$@" --replicas ${count}; }`;
+  const commands = [
+    `n=$(kubectl get "$@" -o jsonpath='{.spec.replicas}')`,
+    scale("0"),
+    patch("null"),
+    patch(`{"'$key'":"'$to'"}`),
+    scale(`\${n:-1}`),
+  ];
   const definition = moveFunction(
     design,
     `key=${letterLabel}`,
     `kubectl get node "$to" >/dev/null || return; key=${nameLabel}`,
-    `select_nodes null "$@" && \\\n    select_nodes "{\\"$key\\":\\"$to\\"}" "$@"`,
+    commands.join(" && \\\n    "),
   );
   const { machine } = kubectl(undefined, "");
   return {
     text: "A parameter other than auto replaces the node selector of its workload.",
     steps: [
-      { machine, command: `select_nodes() { kubectl patch "\${@:2}" --type merge \\\n    -p '${patch}'; }` },
       { machine, command: definition },
       ...workloads.map(({ owner }) => ({
         machine,

@@ -86,7 +86,7 @@ function unitBlocks(design: Design, cluster: ClusterKind): Block[] {
   return blocks.length === 0 ? [] : [text, ...blocks];
 }
 
-/** Returns the same rules in the fewest lines. A declared tunnel is up before the cluster, so it needs no unit. */
+/** Returns the same rules in the fewest lines. A declared tunnel is up before the cluster, so no unit must order them. */
 function scriptBlocks(design: Design, cluster: ClusterKind): Block[] {
   const guarded = design.nodes
     .map((node) => ({ name: node.name, lines: rulesOf(node, design, cluster).flatMap(ruleLines) }))
@@ -96,7 +96,7 @@ function scriptBlocks(design: Design, cluster: ClusterKind): Block[] {
     return [
       { info: `sh ${file}`, text: ["#!/bin/sh -e", ...group[0].lines].join("\n") },
       group.map(({ name }) =>
-        unchecked(name, `cp ${file} ${BOOT_SCRIPT} && chmod +x ${BOOT_SCRIPT} && ${BOOT_SCRIPT}`),
+        unchecked(name, `cp ${file} ${BOOT_SCRIPT} && chmod +x ${BOOT_SCRIPT} && systemctl start rc-local`),
       ),
     ];
   });
