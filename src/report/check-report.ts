@@ -34,7 +34,7 @@ function marksOf({ reasons, findings, plan: { steps } }: Checked & Assessment): 
     .map(({ cause }) => cause)
     .filter(({ code }) => reasons.some((one) => one.code === code));
   const failing = [...reasons, ...causes].map(({ machine }) => machine);
-  return [...new Set([...failing, ...steps.flatMap(({ machines }) => machines)])].map((machine) => ({
+  return [...new Set([...steps.flatMap(({ machines }) => machines), ...failing])].map((machine) => ({
     machine,
     isFailing: failing.includes(machine),
     steps: steps.flatMap(({ machines, number = [] }) => (machines.includes(machine) ? number : [])),
@@ -114,7 +114,10 @@ export function reportCheck(answer: Checked, lab: Lab): ReportCheck {
 export function checkReport({ labFile }: LoadedLabFile, lab: Lab, answer: Answer<Checked>): ReportPage {
   return {
     ...reportHead(labFile, lab),
-    verdict: pageVerdict(answer, headlineOf(answer.mesh!, answer)),
+    verdict: pageVerdict(
+      { ...answer, notes: [...lab.notes.lines, ...answer.notes] },
+      headlineOf(answer.mesh!, answer),
+    ),
     commands: [],
     captures: [mapOnly(lab, "check")],
     findings: [],

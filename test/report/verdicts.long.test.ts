@@ -14,7 +14,8 @@ import { labFile } from "../web/labs.ts";
 
 const NOTE = "sysctl -qw net.ipv4.tcp_fastopen=3";
 const BLOCK = "iptables -A INPUT -p tcp --dport 80 -j REJECT";
-const UNDECIDED = "---\nundecided: [{ what: the <b>router</b> is a guess, remedy: declare it }]\n";
+const UNDECIDED =
+  "---\nundecided: [{ what: the <b>router</b> is a guess, remedy: declare it, may-cause-failures: true }]\n";
 
 const pair = (...lines: string[]) => labFile("# T", ["b$ whoami --port 80 &", ...lines].join("\n"));
 const REQUEST = ["a$ curl -s -o /dev/null -w '%{http_code}' b", "200"];
@@ -38,7 +39,7 @@ const ANSWERS: [verdict: string, words: string[], lab: string][] = [
   ["undecided", ["run", "lab.md"], DOUBTED],
   ["true", TRACE, NOTED],
   ["true", TRACE, BLOCKED],
-  ["undecided", [...TRACE.slice(0, -1), "curl --no-such-option b"], NOTED],
+  ["undecided", TRACE, DOUBTED],
   ["true", ["check", "lab.md"], cluster("true")],
   ["false", ["check", "lab.md"], cluster(`${NOTE}; iptables -I INPUT -p udp --dport 4789 -j DROP`)],
   ["undecided", ["check", "lab.md"], cluster("iptables -A MISSING -j DROP")],

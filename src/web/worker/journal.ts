@@ -10,7 +10,15 @@ import { isHarmlessFailure } from "../../lab/live/failed-step.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
 import { programsOf } from "../../lab/live/terminal.ts";
 import { fenced } from "../lab-files.ts";
-import { CTRL_C, CTRL_D, type JournalCommand, type JournalEntry, KILL, NEW_TERMINAL } from "../work.ts";
+import {
+  CTRL_C,
+  CTRL_D,
+  commandsOf,
+  type JournalCommand,
+  type JournalEntry,
+  KILL,
+  NEW_TERMINAL,
+} from "../work.ts";
 
 type JournalInput = Exclude<JournalEntry, JournalCommand>;
 
@@ -52,6 +60,19 @@ export function errorLines(result: ShellResult): string[] {
   return [...unknown.flatMap((line) => ["...", line]), "...", ...(status === 0 ? [] : [`[${status}]`])];
 }
 
+/** Appends `|| true`, unless the command's end may be a comment, a here-document or a separator. */
+function mayFail(command: string): string {
+  const text = command.trimEnd();
+  if (/(?:^|\s)#|<<|[&;]$/.test(text)) return command;
+  return /[;\n]/.test(text.replaceAll("\\\n", "")) ? `{ ${text}; } || true` : `${text} || true`;
+}
+
+/** Reports whether the next command of a machine uses the exit status of this one. */
+const isStatusRead = (journal: readonly JournalEntry[], entry: JournalCommand): boolean =>
+  commandsOf(journal.slice(journal.indexOf(entry) + 1))
+    .find(({ machine, command }) => machine === entry.machine && command !== "")
+    ?.command.includes("$?") === true;
+
 /** Returns the console command, if any, that covers most of a pause. */
 export const skipCommands = (pauseNs: number): string[] =>
   pauseNs > LONG_PAUSE_NS ? [`skip ${Math.floor(pauseNs / SEC) - 1}s`] : [];
@@ -72,8 +93,13 @@ function frontMatterOf({ labFile, live, loaded: { declarations } }: LabFileRun):
   return document.toString({ lineWidth: 0 });
 }
 
-/** Returns a lab file with the topology of `run` that runs the commands at their times, and ends at `untilNs`. */
-export function journalLabFile(run: LabFileRun, journal: readonly JournalEntry[], untilNs: number): string {
+/** Returns a lab file with the topology of `run` that runs the commands at their times, and ends at `untilNs`. Those of `failed` may fail. */
+export function journalLabFile(
+  run: LabFileRun,
+  journal: readonly JournalEntry[],
+  untilNs: number,
+  failed?: WeakSet<JournalEntry>,
+): string {
   const { loaded, labFile } = run;
   // Without a topology, the commands run on the machine of a script again, as a tutorial.
   const hasTopology = !labFile.isScript && !isTutorial(labFile);
@@ -120,7 +146,9 @@ export function journalLabFile(run: LabFileRun, journal: readonly JournalEntry[]
     const isLeft = index < 0 && !isBeside && (overlaps || (delayNs > 0 && atNs - delayNs < nowNs));
     const isRunning = isLeft || labFile.commands[index]?.keepsRunning;
     pause(isRunning ? atNs : atNs - delayNs);
-    lines.push(`${machine}$ ${command.replace(/\n(?!$)/g, "\n> ")}`);
+    const text =
+      !isRunning && failed?.has(entry) && !isStatusRead(journal, entry) ? mayFail(command) : command;
+    lines.push(`${machine}$ ${text.replace(/\n(?!$)/g, "\n> ")}`);
     if (isBeside && machine !== "lab") lines.push("[new terminal]");
     if (isRunning) lines.push("[running]");
     else if (interruptsItself(loaded, entry)) lines.push("^C");

@@ -2,6 +2,8 @@
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileRun } from "../../lab/file/run.ts";
 import { ShellCalls, withCommands } from "../../lab/file/shell-calls.ts";
+import { hiddenFailure } from "../../lab/live/failed-step.ts";
+import { programsOf } from "../../lab/live/terminal.ts";
 import type { CommandLog, Job } from "../../prompt/dispatcher.ts";
 import { UsageError } from "../../util/errors.ts";
 import {
@@ -24,6 +26,8 @@ export class SessionLog implements CommandLog {
   private readonly run: LabFileRun;
   private readonly source: LabSource;
   private readonly onFinish: () => void;
+  /** The requests and queries that have failed, and that have no expected output in the lab file. */
+  private readonly failed = new WeakSet<JournalEntry>();
 
   /** `onFinish` is called after each command. */
   constructor(run: LabFileRun, source: LabSource, onFinish: () => void) {
@@ -63,6 +67,8 @@ export class SessionLog implements CommandLog {
       finish: (result) => {
         Object.assign(entry, { endNs: sim.now, endIndex: this.journal.length });
         if (this.acceptsErrors(entry)) entry.errors = errorLines(result);
+        const hasFailed = result.status !== 0 || hiddenFailure(programsOf(result)) !== undefined;
+        if (hasFailed && entry.errors?.length === 0) this.failed.add(entry);
         const wasInterrupted =
           inputsOf(this.journal, entry).some(isSignal) || interruptsItself(this.run.loaded, entry);
         if (request !== null) this.requests.finish(request, result, wasInterrupted);
@@ -77,9 +83,18 @@ export class SessionLog implements CommandLog {
   }
 
   /** Returns the lab file that repeats a journal up to a time. */
-  labSource(journal = this.journal, untilNs = this.run.live.lab.sim.now): LabSource {
-    const text = journalLabFile(this.run, journal, untilNs);
+  labSource(
+    journal = this.journal,
+    untilNs = this.run.live.lab.sim.now,
+    failed?: WeakSet<JournalEntry>,
+  ): LabSource {
+    const text = journalLabFile(this.run, journal, untilNs, failed);
     return { name: commandsFileOf(this.source), files: this.source.files, text };
+  }
+
+  /** As {@link labSource}, but `meshwire run` passes it. Expected output would declare that a request must fail. */
+  download(): LabSource {
+    return this.labSource(this.journal, this.run.live.lab.sim.now, this.failed);
   }
 
   /** Requests are captured for each command, so the packets of `work` belong to none. */

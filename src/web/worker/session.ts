@@ -133,7 +133,7 @@ export class Session {
     else if (message.kind === "reach") this.listPorts(message.from);
     else if (message.kind === "save-capture") this.saveCapture(message.name);
     else if (message.kind === "save-commands")
-      for (const [name, content] of downloadsOf(this.log.labSource()))
+      for (const [name, content] of downloadsOf(this.log.download()))
         this.send({ kind: "file", name, content });
   }
 
