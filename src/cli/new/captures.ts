@@ -39,7 +39,7 @@ const secondsOf = (ns: number): string => (ns / SEC).toFixed(2);
 function figuresText({ requests, calls, unplaced }: Measurement): string {
   const sources = requests.map(({ path, count, startNs, endNs }) => {
     const which = count === 1 ? "the only request" : `the last of ${count} requests`;
-    return wrap(`Measured ${which} in ${path}, from ${secondsOf(startNs)} to ${secondsOf(endNs)} s.`, "");
+    return wrap(`Measured ${which} in ${path} (${secondsOf(startNs)}-${secondsOf(endNs)} s).`, "");
   });
   const rowOf = ({ from, to, times, size, sent, "keep-alive": isKept }: CallEntry): string[] => [
     oneLine(`${from} > ${to}`),
