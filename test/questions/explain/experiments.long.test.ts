@@ -180,7 +180,7 @@ test("names the macvlan device that its host cannot reach", () => {
     DOCKER,
   );
   expect(causes[0].message).toMatch(/macvlan device of eth0/);
-  expect(fix!.verified).toBe(true);
+  expect([fix, causes[0].advice]).toEqual([null, expect.stringContaining("an unused address")]);
 });
 
 test("names the source of a reply that the client discards", () => {

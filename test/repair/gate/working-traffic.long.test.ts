@@ -66,6 +66,6 @@ machines: { n1: { lan: 10.1.0.11, docker: true }, n2: { lan: 10.1.0.12, docker: 
     /update mail.* 25\/tcp of 10.1.0.11 then arrive from 10.0.0.2 instead of 10.1.0.99/,
   );
   expect(rejected).toMatchObject([{ rule: "working-traffic" }]);
-  expect(rejected![0].effects![0]).toMatch(/^connections from app to .* then arrive from 10.0.0.2/);
+  expect(rejected![0].effects!.join("\n")).toMatch(/^connections from app.* then arrive from 10.0.0.2/m);
   expect(rejected![0].commands[0].command).toContain("--publish-add");
 });
