@@ -52,7 +52,7 @@ const ANSWERS: [verdict: string, words: string[], lab: string][] = [
   ["true", ["sweep", "lab.md", "--jobs", "1"], pair(...REQUEST)],
   ["false", ["sweep", "lab.md", "--jobs", "1"], pair(`b$ ${NOTE}`, `b$ ${BLOCK}`, ...REQUEST)],
   ["undecided", ["sweep", "lab.md", "--jobs", "1"], DOUBTED],
-  ["true", ["stitch", ...captures("site-drop", "n1"), "--filter", "tcp port 2377"], ""],
+  ["true", ["stitch", ...captures("node-firewall", "client", "n1", "n2"), "--filter", "tcp port 8080"], ""],
   ["false", ["stitch", ...captures("site-drop", "client", "n1", "n2")], ""],
   ["undecided", ["stitch", ...captures("site-drop", "n1"), "--filter", "tcp port 9"], ""],
 ];
@@ -115,7 +115,7 @@ describe("in a browser", requires("chromium"), () => {
     await open(["check", "lab.md"], cluster("iptables -I INPUT -p udp --dport 4789 -j DROP"), "plan.svg");
     const failing = page.locator(".machine-box.failing");
     expect(await failing.locator(".title").allTextContents()).toEqual([expect.stringMatching(/^n2/)]);
-    expect(await failing.locator(".plan-mark text").first().textContent()).toBe("1");
+    expect(await failing.locator(".plan-mark text").textContent()).toMatch(/^1\b/);
     expect(readFileSync(join(directory, "out/plan.svg"), "utf8")).not.toMatch(/var\(|light-dark|undefined/);
   });
 
