@@ -173,14 +173,12 @@ test.each(
 });
 
 test("no partial fix replaces a route of the user, only to lose the request elsewhere", () => {
-  const lines = [...HOSTS, "r2$ ip link set eth0 down"];
-  const { commands = [] } = explained(
-    SITES.replace("r2: {", "$& owner: provider,"),
-    lines,
-    "desk",
-    "curl -m 3 10.2.0.9",
-  );
-  expect(commands.join()).not.toContain("ip route");
+  const topology = SITES.replace("forward: true, gateway: 198.51.100.1", "nat: home");
+  const lines = [HOSTS[0], "db$ whoami --port 80 &"];
+  expect(explained(topology, lines, "desk", "curl -m 3 10.2.0.9")).toMatchObject({
+    causes: ["no-route on desk"],
+    commands: undefined,
+  });
 });
 
 test("a tunnel is no path for its own packets", () => {
