@@ -251,30 +251,30 @@ test.each([
   [`${TEMPLATED}CMD [ "nginx", \\\n "-g", "daemon off;" ]`, "tasks.db:5432 proxy"],
   ["COPY edit.sh /docker-entrypoint.d/", "db:5432 proxy undecided"],
   [TEMPLATED, "tasks.db:5432 proxy"],
-  ["COPY other /etc/nginx/templates/default.conf.template\nENV OTHER=tasks.db:5432", "tasks.db:5432 proxy"],
+  ["COPY other /etc/nginx/templates/default.conf.template\nENV OTHER=tasks.db", "tasks.db:5432 proxy"],
   ["COPY other /etc/nginx/templates/default.conf.template", "undecided"],
   [
-    `COPY template /t\nENV TO=tasks.db:5432\nCMD ["sh", "-c", "envsubst '$TO' </t >/etc/nginx/conf.d/default.conf && nginx"]`,
+    `COPY template /t\nENV TO=tasks.db\nCMD ["sh", "-c", "envsubst '$TO' </t >/etc/nginx/conf.d/default.conf && nginx"]`,
     "tasks.db:5432 proxy undecided",
   ],
   [
-    "COPY other /t\nARG OTHER=tasks.db:5432\nRUN envsubst </t >/etc/nginx/conf.d/default.conf",
+    "COPY other /t\nARG OTHER=tasks.db\nRUN envsubst </t >/etc/nginx/conf.d/default.conf",
     "tasks.db:5432 proxy undecided",
   ],
   ['COPY template start.sh /\nCMD ["sh", "/start.sh"]', "tasks.db:5432 proxy undecided"],
   ["COPY keyed /etc/nginx/templates/default.conf.template\nENV KEY=hunter2", "tasks.db:5432 proxy undecided"],
-  ["COPY other /etc/nginx/templates/default.conf.template\nENV OTHER=a:hunter2@tasks.db:5432", "undecided"],
+  ["COPY other /etc/nginx/templates/default.conf.template\nENV OTHER=a:hunter2@tasks.db", "undecided"],
   ["RUN rm /etc/nginx/conf.d/*\nCMD /generate", "undecided"],
 ])("a Dockerfile that ends with %j", (rest, summary) => {
   const others = {
     "web/plain.sh": "exec nginx",
     "web/start.sh":
       "#!/bin/sh\ncat /template | envsubst '$TO' \\\n  >/etc/nginx/conf.d/default.conf\nexec nginx",
-    "web/keyed": `server { proxy_set_header X-Key $KEY; ${pass("$TO")} }`,
+    "web/keyed": `server { proxy_set_header X-Key $KEY; ${pass("$TO:5432")} }`,
     "web/edit.sh": "cd /etc/nginx",
-    "web/template": `server { ${pass("$TO")} }`,
-    "web/other": `server { ${pass("$OTHER")} }`,
-    ...stack({ build: "web", environment: { TO: "tasks.db:5432" } }),
+    "web/template": `server { ${pass("$TO:5432")} }`,
+    "web/other": `server { ${pass("$OTHER:5432")} }`,
+    ...stack({ build: "web", environment: { TO: "tasks.db" } }),
   };
   expect(summaryOf(writeProject(root, { ...nginx(SITE, rest), ...others }))).toBe(summary);
 });
