@@ -49,9 +49,7 @@ export function newSwarmObstacle(swarm: SwarmState, creations: readonly Step[] |
   if (cluster!.unlockKey !== "") return "that replaces the unlock key";
   const adrift = [...services.values()].find((service) => !isPinned(swarm, service));
   if (adrift !== undefined) return `the tasks of ${adrift.spec.name} could then start away from their data`;
-  return creations === null
-    ? "the lab's commands cannot be repeated to restore its services"
-    : undefined;
+  return creations === null ? "the lab's commands cannot be repeated to restore its services" : undefined;
 }
 
 function clusterFlags({ pools, subnetSize, settings }: ClusterObject): string[] {
