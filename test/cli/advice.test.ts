@@ -23,6 +23,8 @@ const PRINTERS: readonly (readonly [RegExp, string])[] = [
   [/^inspect\/reach\//, "reach diff"],
   [/^questions\/(plan|path)\//, "check"],
   [/^questions\/command-trace/, "trace"],
+  [/^questions\/span-text/, "trace load"],
+  [/^web\/worker\/dropped-files/, "stitch"],
   [/^(questions\/(dump-)?request|lab\/import\/surroundings)/, "explain trace load"],
   [/^questions\/ends/, "explain trace check reach diff bench load live"],
   [/^prompt\/example\//, "check bench"],

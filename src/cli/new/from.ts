@@ -87,7 +87,7 @@ function placementText(file: string, plan: LabPlan): string {
   const sentences = [
     ...(guessed.length === 0 ? [] : [`The nodes of ${shortList(guessed)} are a guess.`]),
     `To move a workload, give it a site or a node under \`parameters\`, at the top of ${file}.`,
-    `A load compares two sites with --set ${example}=a,b, and loses each with --sites.`,
+    `\`meshwire load\` compares two sites with --set ${example}=a,b, and loses each with --sites.`,
   ];
   return `\n${aligned([["WORKLOAD", "NODES"], ...rows]).join("\n")}\n\n${wrap(sentences.join(" "), "")}\n`;
 }

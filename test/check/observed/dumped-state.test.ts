@@ -121,6 +121,7 @@ test.each<[string, Sections, string[], number?]>([
 const request = (hops: string, packet: object = {}) =>
   ({
     packet: { protocol: "tcp", family: "ipv4", ...packet },
+    fate: { kind: "dropped" },
     hops: hops.split(" ").map((hop) => ({
       machine: hop.replace("*", ""),
       netns: "host",

@@ -64,7 +64,8 @@ test.each<[string, MarkedPacket[], verdict: string, ofFailed?: string]>([
     [syn, foreign, dropped({ ...reset, isReply: false }), icmp],
     "unanswered 1",
   ],
-  ["a second SYN is refused", [syn, foreign, dropped(syn), resetOf("handshake")], "refused 2"],
+  ["a SYN after such a reply is refused", [syn, foreign, dropped(syn), resetOf("handshake")], "unanswered 1"],
+  ["a second SYN is refused", [syn, dropped(syn), resetOf("handshake")], "refused 1"],
   ["a SYN that arrived is reset", [syn, reset], "refused 1"],
   ["a reply vanishes", [syn, vanished(synAck), syn], "unanswered 1"],
   ["the client rejects the reply", [syn, rejected(synAck, "a")], "answered -1"],
@@ -161,7 +162,7 @@ test.each<[string, MarkedPacket[]]>([
   ["no reply: the reply came from 10.2.0.20:81, which the client did not call", [syn, foreign]],
   ["no reply: the request was last seen at b/host/eth0", [vanished(syn), syn]],
   ["no reply: the reply was dropped: a reason", [syn, dropped(synAck)]],
-  ["refused by a RST with TTL 64 -> 63", [syn, withEnds(foreign, { ttl: 9 }), reset]],
+  ["refused by a RST with TTL 64 -> 63", [syn, reset, withEnds(foreign, { ttl: 9 })]],
   ["back 64 -> 63", [syn, withEnds(response, { ttl: 9 }), withEnds(foreign, { ttl: 9 }), synAck]],
   [
     "back 64 -> 63; 2 packets dropped: a reason",

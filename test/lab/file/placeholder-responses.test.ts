@@ -26,11 +26,11 @@ test.each([
   ["curl -s lb/a/501 | grep -c secret\n0\n[1]", "undecided"],
   ["curl -s lb/a\nclient$ echo 0.501\n0.501", "undecided"],
   [`curl -s lb/a\nclient$ ${STATUS} lb/b\n501`, "undecided"],
-  ["curl -s lb/own", "true"],
+  ["curl -s lb/own || true", "true"],
   [`${STATUS} lb/a\n501`, "true"],
   ["curl -si lb/a | grep -c 501\n1", "true"],
   ["curl -s lb:81\nmeshwire: not modelled: forwardauth of traefik", "true"],
-  [`${STATUS} lb/a > out\nclient$ cat out\n501`, "true"],
+  [`${STATUS} lb/a > out || true\nclient$ cat out\n501`, "true"],
 ])("%j is %s", (request, verdict) => {
   const { judgement, transcript } = runLab(directory, { commands: `${START}\nclient$ ${request}`, files });
   expect(judgement.verdict, transcript).toBe(verdict);
