@@ -1,4 +1,4 @@
-/** A program that follows the manual of 2.0.0 finds the names in `manual/names.json`. Removing one needs a step in upgrading.md. */
+/** A program that follows the manual of 2.1.0 finds the names in `manual/names.json`. Removing one needs a step in upgrading.md. */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
