@@ -29,13 +29,15 @@ export function Parameters({ client, onEdit }: { client: LabClient; onEdit: (tex
     );
   if (parameters.length === 0) return null;
   return (
-    // A choice would overwrite an edit that is not applied.
-    <fieldset class="parameters" aria-label="Parameters" disabled={client.open.isEdited}>
-      {parameters.map((one) => (
-        <span key={one.name} role="group" aria-label={`Parameter ${one.name}`}>
-          {one.name}: {control(one)}
-        </span>
-      ))}
-    </fieldset>
+    <section aria-label="Parameters">
+      {/* A choice would overwrite an edit that is not applied. */}
+      <fieldset class="parameters" disabled={client.open.isEdited}>
+        {parameters.map((one) => (
+          <span key={one.name} role="group" aria-label={`Parameter ${one.name}`}>
+            {one.name}: {control(one)}
+          </span>
+        ))}
+      </fieldset>
+    </section>
   );
 }
