@@ -82,7 +82,7 @@ const RUNS: readonly { readonly args: readonly string[]; readonly input?: string
   {
     args: [
       ...words(
-        `load lab.md http://${SERVER} --duration 1s --captures out/load --report out/load.html --json out/load.json`,
+        `load lab.md http://${SERVER} --duration 1s --captures out/load --report out/load.html --json out/load.json --csv out/load.csv`,
       ),
       ...FROM,
     ],
@@ -128,6 +128,7 @@ const INPUTS = [
   "new --from",
   "stitch --dumps",
   "bench --baseline",
+  "load --baseline",
   "sweep --expect",
   "web --whole",
   "extcap --lab",

@@ -14,6 +14,8 @@ import { officesLab, SWARM, THREE_SITES } from "./labs.ts";
 
 const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js")), "utf8");
 const TIMEOUT_MS = 60_000;
+/** The status of a run in which an unchecked request fails. */
+const UNDECIDED = 2;
 
 describe("in a browser", requires("chromium"), () => {
   let directory: string;
@@ -95,7 +97,7 @@ describe("in a browser", requires("chromium"), () => {
   });
 
   test("the first finding names the failure, and the arrow keys step through the packet's path", async () => {
-    await open(SWARM);
+    await open(SWARM, 1280, UNDECIDED);
     expect(await text(".findings h2")).toBe("Seen: The firewall on n2 blocks the connection");
     expect(await text(".rule")).toContain("-A INPUT -p udp -m udp --dport 4789 -j DROP");
     expect(await text(".device-box.lost")).toContain("eth0");
@@ -146,7 +148,7 @@ describe("in a browser", requires("chromium"), () => {
   });
 
   test("the text filter matches rules, and the frame list offers a Wireshark display filter", async () => {
-    await open(SWARM);
+    await open(SWARM, 1280, UNDECIDED);
     await page.getByRole("searchbox").fill("dport 4789");
     await see(".connections [role=status]", /^1 of \d+ connections/);
     expect(await page.locator(".connections > .scroll tbody tr").count()).toBe(1);
@@ -158,7 +160,7 @@ describe("in a browser", requires("chromium"), () => {
 
   test("markup in a command is shown as text", async () => {
     const markup = "<img src=x onerror=alert(1)></script><script>alert(2)</script>";
-    await open(officesLab([`desk$ curl -m 1 10.2.0.77 '${markup}'`]), 390);
+    await open(officesLab([`desk$ curl -m 1 10.2.0.77 '${markup}'`]), 390, UNDECIDED);
     expect(await text(".command")).toContain(markup);
     expect(await page.locator("img").count()).toBe(0);
     const width = () => page.evaluate("document.documentElement.scrollWidth");
@@ -166,7 +168,11 @@ describe("in a browser", requires("chromium"), () => {
   });
 
   test("packet labels are not clipped when the packet stays in one namespace", async () => {
-    await open(officesLab(["desk$ dig +tries=1 @127.0.0.1 a-long-name.of-a-machine.example.org"]));
+    await open(
+      officesLab(["desk$ dig +tries=1 @127.0.0.1 a-long-name.of-a-machine.example.org"]),
+      1280,
+      UNDECIDED,
+    );
     const starts = await page.evaluate<number[]>(
       "[...document.querySelectorAll('.sequence .label')].map((text) => text.getBBox().x)",
     );
@@ -180,6 +186,8 @@ describe("in a browser", requires("chromium"), () => {
         "user$ curl -s",
         "w1$ iptables -I INPUT -p udp --dport 4789 -j DROP\nuser$ curl -m 2",
       ),
+      1280,
+      UNDECIDED,
     );
     const cutLabels = `(() => {
       const box = document.querySelector(".high").getBoundingClientRect();
@@ -206,13 +214,15 @@ describe("in a browser", requires("chromium"), () => {
           "desk$ for i in $(seq 600); do curl 10.1.0.10:98; curl 10.1.0.10:99; done",
           "desk$ curl 10.1.0.10:97",
         ]),
+        1280,
+        UNDECIDED,
       );
       expect(await text("nav h3")).toBe("1,201 requests failed");
     });
 
   test("a capture of more than 10,000 frames is sampled and keeps the failed request", async () => {
     const many = "pc$ for i in $(seq 80); do curl -s 192.168.5.1 > /dev/null; done";
-    await open(SWARM.replace("pc$ curl -s 192.168.5.1\n", `${many}\n`));
+    await open(SWARM.replace("pc$ curl -s 192.168.5.1\n", `${many}\n`), 1280, UNDECIDED);
     expect(await text(".sampled")).toMatch(/of which [\d,]+ are shown/);
     expect(await text(".findings h2")).toBe("Seen: The firewall on n2 blocks the connection");
   });

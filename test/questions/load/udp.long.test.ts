@@ -68,13 +68,6 @@ const STALE: [string, Service, string[], string, RegExp][] = [
     /keeps the mark 1, which selects the next hop 198.51.100.1, .* mark 2 and 192.0.2.1/,
   ],
   [
-    "a gateway's new address",
-    GATEWAY,
-    ["2s gw$ ip addr del 203.0.113.1/24 dev eth1; ip addr add 203.0.113.2/24 dev eth1"],
-    "gw",
-    /NAT mapping .* keeps the source 203.0.113.1, .* 203.0.113.2/,
-  ],
-  [
     "a removed task",
     swarm(),
     ["2s n1$ docker service scale -d echo=4"],
@@ -101,6 +94,11 @@ test.each(STALE)(
     expect(cured).not.toHaveProperty("oldFlowCause");
   },
 );
+
+test("old flows move to a gateway's new address", () => {
+  const at = ["2s gw$ ip addr del 203.0.113.1/24 dev eth1; ip addr add 203.0.113.2/24 dev eth1"];
+  expect(load(GATEWAY, { at, maxOutage: "1s" })).toMatchObject({ verdict: "true", outages: [] });
+});
 
 test("a drained real server gets no command, because its removal would last", () => {
   const { message } = load(IPVS, { at: DRAIN_A }).oldFlowCause!;
