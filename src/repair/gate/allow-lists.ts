@@ -21,6 +21,8 @@ import {
   subtract,
   union,
 } from "../../lab/rules/ranges.ts";
+import type { RuleView } from "../../lab/rules/view.ts";
+import { isManaged } from "../../search/settings/managed-rules.ts";
 import { firstResult } from "../../util/first-result.ts";
 import { placeText } from "../../util/place-text.ts";
 import type { Move } from "../trial/goal.ts";
@@ -54,10 +56,10 @@ function networkOf({ before, exposure }: Measurement, { source }: SourceRequest)
 
 const isAdmitted = ({ end, port }: SourceFate): boolean => end === "arrives" && port !== null;
 
-/** Reports whether a rule that the repair leaves as it is selects the clients of one of the `ports`. */
-function listsClients(before: Lab, after: Lab, place: string, ports: readonly number[]): boolean {
+/** Returns the rules that the repair leaves as they are, and that select the clients of one of the `ports`. */
+function clientLists(before: Lab, after: Lab, place: string, ports: readonly number[]): RuleView[] {
   const change = ruleChangeAt(before, after, place);
-  return (change?.rules[0] ?? []).some(
+  return (change?.rules[0] ?? []).filter(
     (rule) =>
       !change!.gone.includes(rule) &&
       (tests(rule, "src") || rule.action === "chain") &&
@@ -80,7 +82,9 @@ export function admittedOutsider(measurement: Measurement, move: Move): string |
   const before = measurement.labWithout(move);
   const fatesOf = (lab: Lab | undefined, request: SourceRequest): SourceFate[] =>
     lab && namespaceAt(lab, request.from) ? fatesIn(lab, request) : [];
-  const isAsWritten = move.fault.correction !== undefined || isWidened(move);
+  // An orchestrator's rules follow from the ports that the user has published.
+  const isRewritten = move.remedy.steps.every(({ owner }) => owner === "orchestrator");
+  const isAsWritten = move.fault.correction !== undefined || isWidened(move) || isRewritten;
   return (
     firstResult(viewpoints, (request) => {
       const fates = fatesOf(before, request);
@@ -96,7 +100,9 @@ export function admittedOutsider(measurement: Measurement, move: Move): string |
       const isWaived =
         isAsWritten && !admitted.some(({ sources }) => overlaps(sources, single(viewpoints[0].source)));
       const places = [...new Set(refusals.map(({ at }) => at))].filter(
-        (at) => !isWaived || listsClients(before, after, at, ports),
+        (at) =>
+          !isWaived ||
+          clientLists(before, after, at, ports).some((rule) => !isRewritten || !isManaged(before, rule)),
       );
       if (admitted.length === 0 || places.length === 0) return undefined;
       measurement.clientNetwork = own;
