@@ -131,9 +131,11 @@ export class Trial {
     const [{ command: typed }] = trialCommandsOf({ steps: [step] });
     this.applied.set(step, { machine, command: this.bound(printed) });
     if (machine !== "lab") live.lab.wait(loaded.paceNs);
-    if (step.trialVariables !== undefined) live.shell(machine, step.trialVariables);
     const files = isKind(step, "file", "wireguard") ? this.filesOf(machine) : null;
-    const { status, stdout, text } = live.shell(machine, withSubstituteKeys(this.lab, this.bound(typed)));
+    // A shell of their own would take a PID, and the printed plan would then make other keys than its trial.
+    const variables = step.trialVariables === undefined ? "" : `${step.trialVariables}; `;
+    const input = variables + withSubstituteKeys(this.lab, this.bound(typed));
+    const { status, stdout, text } = live.shell(machine, input);
     if (files !== null) this.noteReplaced(machine, files, typed);
     if (step.binds !== undefined) this.bindings.set(step.binds, stdout.trim());
     if (status === 0 || (status === 1 && mayFindNothing(step))) return null;
