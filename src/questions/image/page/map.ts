@@ -33,9 +33,9 @@ function plainStyle(styleSheet: string): string {
   const variables = new Map(
     [...styleSheet.matchAll(/(--[\w-]+):([^;}]+)/g)].map(([, name, value]) => [name, value]),
   );
-  return styleSheet
-    .replace(/:root\{[^}]*\}/g, "")
-    .replace(/var\((--[\w-]+)\)/g, (_, name) => variables.get(name)!)
+  const resolve = (text: string): string =>
+    text.replace(/var\((--[\w-]+)\)/g, (_, name) => resolve(variables.get(name)!));
+  return resolve(styleSheet.replace(/:root\{[^}]*\}/g, ""))
     .replace(/light-dark\(([^,]+),[^)]+\)/g, "$1")
     .replace(/(?<=\})svg\b/g, "svg svg");
 }
