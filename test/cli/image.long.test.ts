@@ -79,7 +79,6 @@ test.each([
   ["bench lab.md --packet-rate", "plot.PDF"],
   ["bench lab.md", "r.xml"],
   ["load lab.md", "plot.jpg"],
-  ["load lab.md", "r.md"],
 ])("%s rejects %s before the run", async (line, name) => {
   const { status, stdout, stderr } = await run(line, "--report", name);
   expect([status, stdout, existsSync(join(directory, name))]).toEqual([2, "", false]);

@@ -44,10 +44,10 @@ test("a router without a dump becomes a NAT gateway, and a pass through it is un
   expect(created.text).toContain(`the request ends in s. ${SAME_PLACE}`);
   expect(read()).toContain('--data-binary @- "http://203.0.113.9:8080/data?size=20000"');
   expect((await run("explain", "lab.md", "--from", "c", "--to", "203.0.113.9:8080")).text).toMatch(
-    /Fix:.* s\$ iptables -I INPUT 1 -s 203.0.113.1 /,
+    /Cause: firewall on s .* No fix without a cost: .* also admits 203.0.113.1,/,
   );
   const diagnosis = async (name: string) =>
-    /Cause.*Fix:.* -j ACCEPT/.exec(
+    /Cause.*No fix.* it opens/.exec(
       (await run(name, "lab.md", "--from", "c", "--to", "203.0.113.9:8080")).text,
     )![0];
   expect(await diagnosis("check")).toBe(await diagnosis("explain"));
@@ -140,7 +140,7 @@ test("a router that drops VXLAN gets that rule", async () => {
 test("two sites with one subnet stay apart", async () => {
   const { created, explain } = await labOf(["incidents/same-subnet"]);
   expect(created.text).toContain("separates: cli, r1; r2, srv.");
-  expect((await explain()).text).toMatch(/Fix:.* srv\$ iptables /);
+  expect((await explain()).text).toMatch(/Cause: firewall on srv .* No fix: .* source NAT of r1/);
   const { run } = await labOf(
     ["incidents/same-subnet"],
     ["r1.dump", "r2.dump", "cli.pcap.gz", "srv.pcap.gz"],

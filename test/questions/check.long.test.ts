@@ -55,7 +55,7 @@ test("a host with a full table gets the cause and a fix instead", () => {
     host("net.netfilter.nf_conntrack_max = 64\nnet.netfilter.nf_conntrack_count = 64"),
   );
   expect(json).toMatchObject({ verdict: "false", causes: [{ machine: "n" }] });
-  expect(text).toMatch(/^Seen: .*<red>Cause: .*Fix:.*To n \(203.*the host\.\n$/s);
+  expect(text).toMatch(/^<red>Cause: .*Fix:.*To n \(203.*the host\.\n$/s);
 });
 
 test("a blocked path gets its cause with a verified fix", () => {
