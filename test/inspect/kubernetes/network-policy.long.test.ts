@@ -48,16 +48,15 @@ test.each([
   expect(causes[0]).toMatchObject({ certainty: "confirmed", message: expect.stringMatching(message) });
 });
 
-test("the fix for a masqueraded client also admits it on the pod's own node", () => {
+test("a masqueraded client gets advice, and no policy for its node", () => {
   const lab = createLab({
     source: sourceOf(
       "iptables",
       `n1$ kubectl patch svc web -p '{"spec":{"type":"NodePort","ports":[{"port":80,"nodePort":30080}]}}'`,
     ),
   });
-  for (const { machine, command } of lab.explain("client", "curl -m 2 n2:30080").fix!.commands)
-    lab.shell(machine, command);
-  expect(["n1", "n2"].map((node) => lab.shell("client", `curl -m 2 ${node}:30080`).status)).toEqual([0, 0]);
+  const { fix, causes } = lab.explain("client", "curl -m 2 n2:30080");
+  expect([fix, causes[0].advice]).toEqual([null, expect.stringContaining("externalTrafficPolicy: Local")]);
 });
 
 test("the rules return after a flush, and admit the pod's node and what an ipBlock names", () => {

@@ -57,10 +57,8 @@ test("HAProxy reads the .cfg files of a directory in order", () => {
 test.each(["/run/app.sock", "unix@/run/app.sock", "abns@app", "10.0.0.1:+80"])(
   "a server at %s is not modelled",
   (address) => {
-    const { stderr } = shell(
-      String.raw`printf 'listen a\nbind :80\nserver s ${address}\n' >h.cfg; haproxy -c -f h.cfg`,
-    );
-    expect(stderr).toMatch(/^meshwire: not modelled: /);
+    const command = String.raw`printf 'listen a\nbind :80\nserver s ${address}\n' >h.cfg; haproxy -c -f h.cfg`;
+    expect(() => shell(command)).toThrow(NotModelledError);
   },
 );
 
