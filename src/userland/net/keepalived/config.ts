@@ -157,7 +157,7 @@ export function instanceOf(instance: Statement, groups: readonly GroupConfig[], 
   const state = find(instance, "state")?.args[0];
   const priority = priorityOf(instance, state);
   const isOwner = priority === PRIORITY_OWNER;
-  const startsAsMaster = state === undefined || strict !== null ? isOwner : state === "MASTER";
+  const startsAsMaster = strict === null ? state === "MASTER" : isOwner;
   const group = groups.find(({ members }) => members.includes(name));
   const tracking = group === undefined ? trackingOf(instance, ns) : memberTracking(instance, group.block, ns);
   if (tracking.links.some((one) => one.name === dev.name && one.weight !== 0))
