@@ -16,6 +16,7 @@ const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js"
 const TIMEOUT_MS = 60_000;
 /** The status of a run in which an unchecked request fails. */
 const UNDECIDED = 2;
+const SEEN = "Seen: The firewall on n2 blocks the connection (in the lab, not confirmed)";
 
 describe("in a browser", requires("chromium"), () => {
   let directory: string;
@@ -98,7 +99,7 @@ describe("in a browser", requires("chromium"), () => {
 
   test("the first finding names the failure, and the arrow keys step through the packet's path", async () => {
     await open(SWARM, 1280, UNDECIDED);
-    expect(await text(".findings h2")).toBe("Seen: The firewall on n2 blocks the connection");
+    expect(await text(".findings h2")).toBe(SEEN);
     expect(await text(".rule")).toContain("-A INPUT -p udp -m udp --dport 4789 -j DROP");
     expect(await text(".device-box.lost")).toContain("eth0");
     const steps = await page.locator(".steps > li").count();
@@ -224,6 +225,6 @@ describe("in a browser", requires("chromium"), () => {
     const many = "pc$ for i in $(seq 80); do curl -s 192.168.5.1 > /dev/null; done";
     await open(SWARM.replace("pc$ curl -s 192.168.5.1\n", `${many}\n`), 1280, UNDECIDED);
     expect(await text(".sampled")).toMatch(/of which [\d,]+ are shown/);
-    expect(await text(".findings h2")).toBe("Seen: The firewall on n2 blocks the connection");
+    expect(await text(".findings h2")).toBe(SEEN);
   });
 });
