@@ -9,6 +9,8 @@ export interface RunningContainer extends TaskContainer {
   readonly ns: NetNs;
   /** It writes to a volume or directory of its node, which would not follow it to another. */
   readonly hasLocalData: boolean;
+  /** That place is a named volume. A directory of the host may instead be the same on every node. */
+  readonly hasLocalVolume?: boolean;
 }
 
 /** The callers and servers of a cluster's declared calls. */

@@ -42,7 +42,8 @@ export class Callers {
       () => this.initial.find(isOwn) ?? containersOf(this.lab).find(isOwn),
     );
     if (own !== undefined && !isCalled) this.first.add(own);
-    if (own?.hasLocalData) {
+    // Only a lab with `calls` describes the application, whose data a directory of the host may then hold.
+    if (own?.hasLocalData && (own.hasLocalVolume || this.lab.spec.calls !== undefined)) {
       const homes = this.initial.filter(({ workload }) => workload === own.workload);
       const isHome = homes.some(({ ns }) => ns.kernel.name === own.ns.kernel.name);
       if (homes.length > 0 && !isHome) this.moved.add(own.workload);
