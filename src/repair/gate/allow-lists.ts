@@ -9,7 +9,7 @@ import { type SourceFate, type SourceRequest, sourcesWith } from "../../inspect/
 import type { ReachChange } from "../../inspect/reach/types.ts";
 import { reachesSocket } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { interfacesWith, namespaceAt } from "../../lab/network/underlay.ts";
+import { addressesIn, interfacesWith, namespaceAt, namespacesOf } from "../../lab/network/underlay.ts";
 import { lists, tests } from "../../lab/rules/conditions.ts";
 import {
   addressTexts,
@@ -53,6 +53,15 @@ function networkOf({ before, exposure }: Measurement, { source }: SourceRequest)
   const subnets = interfacesWith(before, source).map(({ prefixLen }) => prefixRange(source, prefixLen));
   return union([single(source), ...subnets, overlaps(inner, single(source)) ? inner : []]);
 }
+
+/** No client has such an address before the repair, so none has been refused at it. */
+const createdAddresses = (before: Lab, after: Lab): Ranges =>
+  union(
+    namespacesOf(after)
+      .flatMap(addressesIn)
+      .filter(({ addr }) => interfacesWith(before, addr).length === 0)
+      .map(({ addr }) => single(addr)),
+  );
 
 const isAdmitted = ({ end, port }: SourceFate): boolean => end === "arrives" && port !== null;
 
@@ -109,7 +118,7 @@ export function admittedOutsider(measurement: Measurement, move: Move): string |
       const former = sourcesWith(fatesOf(gate.failing.earlier, request), isAdmitted);
       const refused = subtract(
         sourcesWith(refusals, ({ at }) => places.includes(at)),
-        union([own, former]),
+        union([own, former, createdAddresses(before, after)]),
       );
       // Another fault of the same repair may have stopped a client first.
       const wasRefused = ({ before: outcomes }: ReachChange): boolean =>
