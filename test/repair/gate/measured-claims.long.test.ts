@@ -1,6 +1,7 @@
 /** A fix claims only what was measured: allow lists, ARP caches, the other connections that it cures, and its cost. */
 
 import { expect, test } from "vitest";
+import { createLab } from "../../../src/index.ts";
 import { RequestGoal } from "../../../src/questions/explain/goal.ts";
 import { Gate } from "../../../src/repair/gate/gate.ts";
 import { Search } from "../../../src/repair/search.ts";
@@ -138,4 +139,26 @@ test("the cost of a change has its lost connections first, and equal clients tog
     "connections from desk and guest to 80/tcp of 10.7.0.21 then fail",
     expect.stringMatching(/^it opens 80\/tcp of shop to .*10\.2\.0\.0\/24/),
   ]);
+});
+
+test("the new address of a bridge is no refused client", () => {
+  const lab = createLab({
+    source: `---
+segments: { office: { subnet: 172.17.5.0/24 }, dc: { subnet: 10.2.0.0/24 } }
+machines:
+  pc: { office: 172.17.5.50 }
+  gw: { office: 172.17.5.1, dc: 10.2.0.1, forward: true }
+  web: { dc: 10.2.0.20, docker: true }
+---
+~~~console
+gw$ iptables -P FORWARD DROP
+gw$ iptables -A FORWARD -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
+gw$ iptables -A FORWARD -s 172.17.5.0/24 -d 10.2.0.20 -p tcp --dport 8080 -j ACCEPT
+web$ docker run -d --name shop -p 8080:80 traefik/whoami
+lab$ wait 2s
+~~~
+`,
+  });
+  const { causes, fix } = lab.explain({ from: "pc", to: "10.2.0.20:8080" });
+  expect([causes[0].code, fix?.verified]).toEqual(["subnet-overlap", true]);
 });
