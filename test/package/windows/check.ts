@@ -66,8 +66,8 @@ test("a lab gives the bytes of Linux", () => {
   assertSameFiles("windows", "linux");
 });
 
-test("README's first command works as printed", () => {
-  const { text } = hostCommands().find(({ page }) => page === "README.md")!;
+test("README's first trace works as printed", () => {
+  const { text } = hostCommands().find(({ page, words }) => page === "README.md" && words[0] === "trace")!;
   match(cmd(`npx --offline meshwire ${text}`).stdout, /IPVS FWM 256/);
 });
 
