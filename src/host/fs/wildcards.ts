@@ -10,6 +10,16 @@ export const fixedDirectory = (pattern: string): string => /^(?:[^*?[]*\/)?/.exe
 const fitsVisibly = (part: string, name: string): boolean =>
   fnmatch(part, name) && (part.startsWith(".") || !name.startsWith("."));
 
+const viewOf = (files: Files): WorkingFiles =>
+  files instanceof WorkingFiles ? files : new WorkingFiles(files.fileSystem, () => "/", null);
+
+/** Returns the paths of the files below a directory, those beside the lab file included. */
+export const filesBelow = (files: Files, directory: string): string[] =>
+  viewOf(files)
+    .pathsBelow(directory)
+    .filter((path) => !path.endsWith("/"))
+    .map((path) => `${directory.replace(/\/$/, "")}/${path}`);
+
 /**
  * Returns the sorted paths that match, those beside the lab file included. Directories end in a slash. `fits` compares
  * one component of the pattern with a name.
@@ -19,7 +29,7 @@ export function pathsMatching(
   pattern: string,
   fits: (part: string, name: string) => boolean = fitsVisibly,
 ): string[] {
-  const view = files instanceof WorkingFiles ? files : new WorkingFiles(files.fileSystem, () => "/", null);
+  const view = viewOf(files);
   const start = fixedDirectory(pattern);
   let paths = [start];
   for (const part of pattern.slice(start.length).split("/"))

@@ -3,7 +3,9 @@
  * request. Its new clients count by their own addresses, because NAT can give them one that the service admits.
  */
 
+import type { Hop } from "../../engine/trace/journey.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
+import { parseIpSpan } from "../../engine/wire/ip-number.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { type SourceFate, type SourceRequest, sourcesWith } from "../../inspect/reach/source-fates.ts";
 import type { ReachChange } from "../../inspect/reach/types.ts";
@@ -135,6 +137,36 @@ export function admittedOutsider(measurement: Measurement, move: Move): string |
         freed &&
         `it also admits ${freed}, which is refused now, and is outside the network of ${formatIp(viewpoints[0].source)}`
       );
+    }) ?? undefined
+  );
+}
+
+const lastHeaders = ({ request }: Trail): Hop["after"] => request.hops.at(-1)!.after;
+
+/** Describes, as a clause, a list of a proxy that no longer tells the new clients apart, because NAT now hides them. */
+export function hiddenClient({ after, gate, trails, exposure }: Measurement): string | undefined {
+  const failed = gate.failing.trail;
+  if (failed === undefined) return undefined;
+  return (
+    firstResult(trails(), (trail) => {
+      const { saddr, dport } = lastHeaders(trail);
+      if ([trail.request.hops[0].before, lastHeaders(failed)].some((one) => one.saddr === saddr))
+        return undefined;
+      const server = trail.request.hops.at(-1)!;
+      const gains = union([...exposure().opens, ...exposure().absent.gains].map(sourcesOf));
+      const misjudges = (word: string): boolean => {
+        const listed = parseIpSpan(word);
+        return (
+          listed !== null &&
+          (overlaps(listed, single(saddr)) ? subtract : intersect)(gains, listed).length > 0
+        );
+      };
+      for (const { ns, comm, clientLists: words } of after.machine(server.machine).processes) {
+        const word = ns.name === server.netns ? words?.(dport!).find(misjudges) : undefined;
+        if (word !== undefined)
+          return `${comm} on ${placeText(server)} then sees every new client as ${formatIp(saddr)}, which defeats its rule for ${word}`;
+      }
+      return undefined;
     }) ?? undefined
   );
 }

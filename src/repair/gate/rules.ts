@@ -4,7 +4,7 @@ import { divertedNetwork, tunnelLeak } from "../../check/invariants/tunnel-leaks
 import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
 import { firstResult } from "../../util/first-result.ts";
 import { failedTrails, type Move, type Refusal, stepsOf } from "../trial/goal.ts";
-import { admittedOutsider } from "./allow-lists.ts";
+import { admittedOutsider, hiddenClient } from "./allow-lists.ts";
 import { balancerHarm } from "./balancers.ts";
 import { banLiftedByPlan, liftedBan } from "./bans.ts";
 import { disputedOpening, isGuess, lostServer } from "./correction-gate.ts";
@@ -120,6 +120,7 @@ const RULES = [
   ["routing-ban", "ban", ofMoves(liftedRoutingBan)],
   ["lifted-ban", "ban", ofMoves(liftedBan)],
   ["refused-client", "ban", ofMoves(admittedOutsider)],
+  ["hidden-client", "ban", ofRequest(hiddenClient)],
   ["ban-of-plan", "ban", banLiftedByPlan],
   ["new-fault", "cluster", newFault],
   ["restart", "cluster", undoneByRestart],

@@ -51,7 +51,7 @@ test.each([
   ["-s 10.3.0.10", "-s 10.2.0.10", `${NAT}; ip route add 10.3.0.0/16 via 10.2.0.254`, closes("10.3.0.10")],
   ["-i eth0 -s 10.3.0.10", "-i eth0 -s 10.2.0.10", "true", ""],
   ["-i eth9", "-s 10.2.0.8/29", "true", "to 10.2.0.8-10.2.0.9, 10.2.0.11-10.2.0.15."],
-  ["-i eth9", "-i eth0 ! -s 10.2.0.66", "true", "to other hosts of 10.2.0.0/24 except 10.2.0.66."],
+  ["-i eth9", "-i eth0 ! -s 10.2.0.66", "true", "to other hosts of 10.2.0.0/24 (except 10.2.0.66)."],
   ["-i eth9", "-i eth2", NAT, "to other hosts of 192.0.2.0/24, the internet."],
 ])("`%s` becomes `%s`, after `%s`: %s", (old, now, common, expected) => {
   expect(measured(old, now, common)).toBe(expected);

@@ -172,6 +172,20 @@ const RULES: Record<RuleName, TypedChange | (() => string | undefined)> = {
     change: [`shop$ iptables -I INPUT -s 10.7.0.1 ${HTTP} -j ACCEPT`],
     remedy: { effect: "admits" },
   },
+  "hidden-client": () => {
+    const hairpin = (banned: string) => {
+      const config = `events {} http { server { listen 81; deny ${banned}; return 200; } }`;
+      const lines = [
+        `shop$ echo '${config}' >/etc/nginx/nginx.conf; nginx`,
+        nat("-A PREROUTING -d 198.51.100.1 -p tcp --dport 81 -j DNAT --to 10.7.0.20"),
+      ];
+      return explained(SITE, lines, "desk", "198.51.100.1 81");
+    };
+    expect(hairpin("198.51.100.30").fix).not.toBeNull();
+    const { fix, rejected } = hairpin("10.7.0.21");
+    expect(fix).toBeNull();
+    return rejected?.[0].rule;
+  },
   "ban-of-plan": {
     lines: [BLOCK, input("shop", "-s 10.7.0.99 -j DROP")],
     change: [ADMIT],

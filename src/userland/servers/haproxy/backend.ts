@@ -152,6 +152,7 @@ export const commonSettings = (
   keepAlive: settings.keepAlive(side),
   forwardsFor: settings.hasOption("forwardfor"),
   closing: settings.closing,
+  clientLists: settings.lines().flatMap((words) => (words.includes("src") ? words : [])),
   statsUri: settings.statsUri,
   ...tcpRulesOf(settings, kernel),
 });

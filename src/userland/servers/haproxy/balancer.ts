@@ -64,9 +64,13 @@ export class Balancer {
       const acceptors = this.listeners.map((listener, i) =>
         workers.accept(process, sockets[i], (self, client) => runSession(this, listener, self, client)),
       );
-      for (const [i, { pools }] of this.listeners.entries())
+      for (const [i, own] of this.listeners.entries()) {
+        const { pools } = own;
         acceptors[i].backends = () =>
           pools?.filter(({ servers }) => servers.length > 0).map((pool) => this.backendPool(pool)) ?? null;
+        acceptors[i].clientLists = (port) =>
+          port === own.port ? [own, ...(pools ?? [])].flatMap(({ clientLists }) => clientLists) : [];
+      }
       while (!this.isStopping) yield* waitFor(this.stopped);
       for (const worker of [...checks, ...acceptors]) worker.kill(SIGNALS.KILL);
       for (const { idle } of this.states.values()) idle.closeAll();

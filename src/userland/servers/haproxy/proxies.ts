@@ -58,6 +58,8 @@ export interface CommonSettings extends TcpRules {
   /** True if requests get an X-Forwarded-For header. */
   readonly forwardsFor: boolean;
   readonly closing: Closing;
+  /** The words of the lines that test the client's address. */
+  readonly clientLists: readonly string[];
   /** The path of the statistics page, if there is one. */
   readonly statsUri: string | undefined;
 }

@@ -4,6 +4,7 @@ import { inNetwork, splitHostPort } from "../../../host/host-text.ts";
 import type { Header } from "../../../host/http/http-message.ts";
 import type { Ends } from "../../../host/http/proxy-protocol.ts";
 import { nearest, type Scope, settingOf } from "./scope.ts";
+import type { Directive } from "./syntax.ts";
 
 const contains = (network: string, addr: IpAddr): boolean => network === "all" || inNetwork(network, addr);
 
@@ -13,6 +14,20 @@ export function isAllowed(scope: Scope | null, client: number): boolean {
   const rules = scope.directives.filter(({ name }) => name === "allow" || name === "deny");
   if (rules.length === 0) return isAllowed(scope.up, client);
   return rules.find(({ args }) => contains(args[0], client))?.name !== "deny";
+}
+
+const listedIn = (directives: readonly Directive[], isDeep: boolean): string[] =>
+  directives.flatMap(({ name, args, block }) => {
+    if (name === "allow" || name === "deny") return args;
+    if (name === "geo") return (block ?? []).map((row) => row.name);
+    return isDeep ? listedIn(block ?? [], true) : [];
+  });
+
+/** Returns the networks that a server, its locations and the blocks around it tell from others. */
+export function listedClients(server: Scope): string[] {
+  const listed = listedIn(server.directives, true);
+  for (let { up } = server; up !== null; { up } = up) listed.push(...listedIn(up.directives, false));
+  return listed;
 }
 
 /**

@@ -20,6 +20,7 @@ import { HTTP_1_1 } from "../../../host/tls/session.ts";
 import { describe } from "../../../host/whoami.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
 import { meetAll } from "../gaps.ts";
+import { listedClients } from "./client-address.ts";
 import type { NginxConfig } from "./config.ts";
 import type { Listen } from "./listen.ts";
 import { addressText } from "./listen.ts";
@@ -66,11 +67,12 @@ const passesIn = (scope: Scope): Pass[] =>
         : [],
   );
 
-const passesOn = ({ streams, sites }: NginxConfig, port: number): Pass[] =>
-  [
-    ...streams.filter((one) => one.port === port).map(({ server }) => server),
-    ...sites.filter((one) => one.port === port).flatMap(({ site }) => site.servers.map(({ scope }) => scope)),
-  ].flatMap(passesIn);
+const serversOn = ({ streams, sites }: NginxConfig, port: number): Scope[] => [
+  ...streams.filter((one) => one.port === port).map(({ server }) => server),
+  ...sites.filter((one) => one.port === port).flatMap(({ site }) => site.servers.map(({ scope }) => scope)),
+];
+
+const passesOn = (config: NginxConfig, port: number): Pass[] => serversOn(config, port).flatMap(passesIn);
 
 function backendsOn(config: NginxConfig, port: number): BackendPool[] | null {
   const streams = config.streams.filter((one) => one.port === port);
@@ -155,6 +157,7 @@ export class Master {
       );
     for (const worker of [...this.acceptors.values(), ...this.datagramServers]) {
       worker.forwards = (port) => passesOn(config, port).length > 0;
+      worker.clientLists = (port) => serversOn(config, port).flatMap(listedClients);
       worker.backends = (port) => backendsOn(config, port);
     }
   }

@@ -4,6 +4,7 @@ import { formatRfc3339, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import { addressesIfAny } from "../../../host/dns/resolver.ts";
 import { doubtUnknownMounts } from "../../../host/fs/unknown-mounts.ts";
+import { filesBelow } from "../../../host/fs/wildcards.ts";
 import { bareHost } from "../../../host/host-text.ts";
 import { Workers } from "../../../host/http/workers.ts";
 import { TRAEFIK_VERSION_FILE } from "../../../host/images/image-files.ts";
@@ -242,6 +243,12 @@ class Traefik {
     };
   }
 
+  private listedClients(): string[] {
+    return [...this.routing.dynamic.middlewares.values()].flatMap((middleware) =>
+      ["ipallowlist", "ipwhitelist"].flatMap((kind) => listAt(at(middleware, kind), "sourcerange")),
+    );
+  }
+
   /** Collects the current configuration from all providers. */
   private *collect(): Coroutine<Dynamic> {
     const dynamic = new Dynamic();
@@ -252,10 +259,7 @@ class Traefik {
     const file = at(this.options, "providers", "file") ?? at(this.options, "file");
     const { files } = this.context;
     const dir = textAt(file, "directory").replace(/\/$/, "");
-    const names =
-      dir === ""
-        ? [textAt(file, "filename")]
-        : [...files.keys()].filter((name) => name.startsWith(`${dir}/`));
+    const names = dir === "" ? [textAt(file, "filename")] : filesBelow(files, dir);
     for (const pattern of dir === "" ? names : [`${dir}/*.toml`, `${dir}/*.y*ml`])
       doubtUnknownMounts("Traefik", this.context.process, files, pattern);
     for (const name of names) {
@@ -305,7 +309,9 @@ class Traefik {
     }
     try {
       for (const entry of entryPoints(this.options)) {
-        workers.accept(process, yield* listen(entry, process), tcpServer(entry, this.routing));
+        const socket = yield* listen(entry, process);
+        workers.accept(process, socket, tcpServer(entry, this.routing)).clientLists = (port) =>
+          port === socket.sport ? this.listedClients() : [];
         if (entry.unknownTarget !== undefined)
           this.logError(
             `'to' entry point field references a non-existing entry point: ${entry.unknownTarget} entryPointName=${entry.name}`,
