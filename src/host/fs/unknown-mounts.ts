@@ -13,19 +13,24 @@ export function unknownMountsAt({ fileSystem }: Files, pattern: string): Unknown
   });
 }
 
-/** Call it when a modelled program looks for its configuration. Traffic that then reaches the program decides nothing. */
-export function doubtUnknownMounts(program: string, { ns }: Process, files: Files, pattern: string): void {
+/** Traffic that reaches a program while `isMissing` holds decides nothing. `what` names the file that the lab lacks. */
+export function doubtMissingFile({ ns }: Process, what: string, isMissing: () => boolean): void {
+  const remedy = "put it beside the lab file, or create it in the lab";
+  const { notes } = ns.kernel;
+  notes.add(what);
+  let packets = 0;
+  notes.omitIfMet({ what, effect: "any", missing: { kind: "skipped", what, remedy } }).meetIn({
+    receivedPackets() {
+      if (isMissing()) packets = ns.receivedPackets();
+      return packets;
+    },
+  });
+}
+
+/** Call it when a modelled program looks for its configuration. */
+export function doubtUnknownMounts(program: string, process: Process, files: Files, pattern: string): void {
   for (const { source, target, isEmpty } of unknownMountsAt(files, pattern)) {
     const what = `the lab lacks ${source}, from which ${program} reads its configuration at ${target}`;
-    const remedy = "put it beside the lab file, or create it in the lab";
-    const { notes } = ns.kernel;
-    notes.add(what);
-    let packets = 0;
-    notes.omitIfMet({ what, effect: "any", missing: { kind: "skipped", what, remedy } }).meetIn({
-      receivedPackets() {
-        if (isEmpty()) packets = ns.receivedPackets();
-        return packets;
-      },
-    });
+    doubtMissingFile(process, what, isEmpty);
   }
 }

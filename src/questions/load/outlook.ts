@@ -25,6 +25,7 @@ function placeKeys({ kernel, name }: NetNs): Pick<Exhaustion, "at" | "place"> {
 const PERIOD_REQUESTS = 20;
 /** A shorter period shows only how the load starts. */
 const MIN_PERIOD_NS = SEC / 2;
+const MAX_QUEUED_SHARE = 0.1;
 
 export const poolsOf = (lab: Lab): Pool[] => [...readPools(lab), ...realNamespaces(lab).flatMap(ipvsPools)];
 
@@ -45,6 +46,8 @@ export class Outlook {
   /** Null if the period started before the first response, while clients and proxies were still opening connections. */
   private first: readonly Pool[] | null = null;
   private pooledBefore = 0;
+  /** The requests under way at the start of the period, and at its end. */
+  private readonly underWay = [0, 0];
   /** Both readings precede a request, so that a bucket has had the same time to refill. */
   private middleAllowances: readonly RuleAllowance[] = [];
   private lastAllowances: readonly RuleAllowance[] = [];
@@ -62,13 +65,16 @@ export class Outlook {
     return sum(this.calls, ({ call, counts }) => (call.pool === undefined ? 0 : counts.connections));
   }
 
-  beforeRequest(index: number, hasOneEnded: boolean): void {
+  beforeRequest(index: number, hasOneEnded: boolean, underWay: () => number): void {
     if (index === this.plan.requests - this.requests && hasOneEnded) {
       this.first = poolsOf(this.lab);
       this.pooledBefore = this.pooled();
+      this.underWay[0] = underWay();
     }
     if (index === Math.floor(this.plan.requests / 2)) this.middleAllowances = readAllowances(this.lab);
-    if (index === this.plan.requests - 1) this.lastAllowances = readAllowances(this.lab);
+    if (index !== this.plan.requests - 1) return;
+    this.lastAllowances = readAllowances(this.lab);
+    this.underWay[1] = underWay();
   }
 
   private ruleExhaustions(): Exhaustion[] {
@@ -92,7 +98,11 @@ export class Outlook {
     const { lab, plan, requests, first } = this;
     const lengthNs = startNsOf(requests, plan.rate);
     if (lengthNs < MIN_PERIOD_NS) return [];
-    const pools = poolsOf(lab).filter((pool) => !isExempt(pool));
+    // The connections of a growing queue of requests are no leak, because timeouts end them.
+    const isQueueing = this.underWay[1] - this.underWay[0] > Math.max(1, MAX_QUEUED_SHARE * requests);
+    const pools = poolsOf(lab).filter(
+      (pool) => !isExempt(pool) && (!isQueueing || hasRefused(pool, sinceNs)),
+    );
     const period = { endNs: lab.sim.now, lengthNs, requests, pooled: this.pooled() - this.pooledBefore };
     const all = (first === null ? [] : forecast(first, pools, period)).map(
       ({ pool, afterNs }): Exhaustion => ({

@@ -16,6 +16,7 @@ import { HttpClient } from "./http-client.ts";
 import { ServiceWatch } from "./other-service.ts";
 import { Outlook } from "./outlook.ts";
 import { type LoadPlan, startNsOf, type TimedCommand } from "./plan.ts";
+import { hiddenErrorDoubt } from "./proxy-pages.ts";
 import { DeclaredLoss } from "./random-loss.ts";
 import { Sampler } from "./sampler.ts";
 import { Schedule } from "./schedule.ts";
@@ -75,6 +76,7 @@ export class Sending {
   awaitsServer = false;
   /** The longest time that a built-in server has spent on a request. */
   serverNs = 0;
+  hiddenError: Doubt | undefined;
   private readonly onCounted: ((request: Request) => void) | undefined;
 
   constructor(live: LiveLab, plan: LoadPlan, { onCounted, endsLoss = false }: LoadExtras) {
@@ -141,6 +143,8 @@ export class Sending {
     return this.open.slice(this.counted).filter((request): request is Request => request?.endNs === null);
   }
 
+  private readonly countUnderWay = (): number => this.underWay().length;
+
   private observerOf(machine: Machine): MachineObserver {
     return {
       event: (event, scope) => {
@@ -158,6 +162,9 @@ export class Sending {
         if (source !== undefined) request.receivers.push({ server: serverKey(sk), source });
         request.backend = backendOf(sk);
         request.server = { machine: machine.name, services: this.services.servicesAt(sk.ns) };
+      },
+      hidError: (index, status) => {
+        if (this.open[index]?.endNs === null) this.hiddenError ??= hiddenErrorDoubt(machine.name, status);
       },
       spanOf: (index) => this.open[index]?.span ?? null,
     };
@@ -186,7 +193,7 @@ export class Sending {
     }
     if (now < sendNs) return;
     if (this.sent % PROGRESS_REQUESTS === 0) onProgress(this.sent);
-    this.outlook.beforeRequest(this.sent, this.counted > 0);
+    this.outlook.beforeRequest(this.sent, this.counted > 0, this.countUnderWay);
     const request = new Request(this.sent++, now);
     this.open[request.index] = request;
     this.client.send(request);

@@ -128,6 +128,15 @@ test("a redirect that starts during the load is a failure", () => {
   });
 });
 
+test.each([
+  ["return 200 sorry", "undecided"],
+  ["proxy_pass http://127.0.0.1:80", "true"],
+])("an error page with `%s` makes a load %s", (page, verdict) => {
+  const server = `listen 81; error_page 502 = @down; location @down { ${page}; } location / { proxy_pass http://127.0.0.1:82; }`;
+  const lines = [`web$ echo 'events {} http { server { ${server} } }' >/etc/nginx/nginx.conf`, "web$ nginx"];
+  expect(load({ url: "10.5.0.11:81", maxFailed: 0 }, ...lines).verdict).toBe(verdict);
+});
+
 test("commands that fail or do not end are doubts", () => {
   const at = ["false", "nosuch; true", "cat /no", "curl ftp://web/", "sleep 9", "sleep 1", "true"].map(
     (text) => `1s pc$ ${text}`,

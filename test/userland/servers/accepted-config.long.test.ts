@@ -54,6 +54,16 @@ test("HAProxy reads the .cfg files of a directory in order", () => {
   expect(shell(`${files}; rm d/2.cfg; haproxy -c -f d`).stdout).toBe("Configuration file is valid\n");
 });
 
+test.each([
+  ["default_backend x", "unable to find required default_backend: 'x'"],
+  ["use_backend x if { path_beg /x }", "unable to find required use_backend: 'x'"],
+  ["use_backend %%[hdr(host)]", ""],
+])("HAProxy with `%s` and no such backend prints %j", (line, message) => {
+  const command = String.raw`printf 'frontend a\nmode http\nbind :80\n${line}\n' >h.cfg; haproxy -c -q -f h.cfg`;
+  const { status, stdout, stderr } = shell(command);
+  expect([status, stdout, stderr]).toEqual([Number(message !== ""), "", expect.stringContaining(message)]);
+});
+
 test.each(["/run/app.sock", "unix@/run/app.sock", "abns@app", "10.0.0.1:+80"])(
   "a server at %s is not modelled",
   (address) => {

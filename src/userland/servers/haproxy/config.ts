@@ -139,6 +139,9 @@ export function sectionsOf(text: string, file: string, env: ReadonlyMap<string, 
   return guessed.length === 0 ? sections : [...sections, { kind: "global", name: "", lines: guessed }];
 }
 
+/** Reports whether a section stands for the conditions that are not modelled. */
+export const isGuessed = ({ lines }: Section): boolean => lines[0]?.tokens[0].startsWith(".") === true;
+
 /** Parses a time such as `2s` or `5000` into ns. Returns 0 for anything else. */
 export function timeOf(text: string, defaultUnit = "ms"): number {
   const [whole, value, unit = defaultUnit] = TIME.exec(text) ?? [];

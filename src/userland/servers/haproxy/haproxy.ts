@@ -1,7 +1,7 @@
 /** HAProxy 2.6: load-balances connections and requests according to its configuration. */
 
 import { passFd } from "../../../host/fd-table.ts";
-import { doubtUnknownMounts } from "../../../host/fs/unknown-mounts.ts";
+import { doubtMissingFile, doubtUnknownMounts } from "../../../host/fs/unknown-mounts.ts";
 import { pathsMatching } from "../../../host/fs/wildcards.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { SIGNALS } from "../../../host/signals.ts";
@@ -10,7 +10,7 @@ import type { ToolContext, ToolOutput } from "../../command/tool.ts";
 import { replaceable } from "../replaceable.ts";
 import { poolOf } from "./backend.ts";
 import { Balancer } from "./balancer.ts";
-import { type Section, sectionsOf } from "./config.ts";
+import { isGuessed, type Section, sectionsOf } from "./config.ts";
 import { listenersOf } from "./frontend.ts";
 import { Gaps } from "./gaps.ts";
 import { loggerOf } from "./log.ts";
@@ -44,6 +44,29 @@ function readSections(names: readonly string[], { files, process, env = new Map(
   });
 }
 
+/** Throws HAProxy's error for a backend that no section defines. A name with `%` is looked up for each request. */
+function checkBackends(settings: ProxySettings, pools: readonly ServerPool[]): void {
+  const used = [
+    ["default_backend", settings.value("default_backend")],
+    ...settings.lines("use_backend").map(([name]) => ["use_backend", name]),
+  ];
+  for (const [keyword, name] of used)
+    if (name !== undefined && !name.includes("%") && !pools.some((pool) => pool.name === name))
+      throw new UsageError(
+        `[ALERT]    (1) : config : Proxy '${settings.section.name}': unable to find required ${keyword}: '${name}'.\n[ALERT]    (1) : config : Fatal errors found in configuration.`,
+        1,
+      );
+}
+
+/** HAProxy does not start without its error pages. An absolute path may be one of the real machine or image. */
+function doubtErrorFiles(sections: readonly Section[], { files, process }: ToolContext): void {
+  for (const { tokens } of sections.flatMap(({ lines }) => lines)) {
+    const [keyword, , path = "/"] = tokens;
+    if (keyword === "errorfile" && !path.startsWith("/") && files.get(path) === undefined)
+      doubtMissingFile(process, `the lab lacks ${path}, without which HAProxy does not start`, () => true);
+  }
+}
+
 function* balancerOf(
   sections: readonly Section[],
   file: string,
@@ -63,6 +86,7 @@ function* balancerOf(
   }
   const listeners: Listener[] = [];
   for (const settings of frontends) {
+    if (!sections.some(isGuessed)) checkBackends(settings, pools);
     const log = loggerOf(settings, context.print);
     listeners.push(...(yield* listenersOf(settings, pools, log, gaps?.of(settings) ?? [], context)));
   }
@@ -97,7 +121,9 @@ function* run({ files, flags, pidFile, oldPids }: HaproxyArgs, context: ToolCont
   const sections = readSections(files, context);
   const gaps = flags.has("-c") ? null : new Gaps(sections, ns);
   const balancer = yield* balancerOf(sections, files[0], gaps, context);
-  if (flags.has("-c")) return { stdout: "Configuration file is valid\n", stderr: "", status: 0 };
+  doubtErrorFiles(sections, context);
+  if (flags.has("-c"))
+    return { stdout: flags.has("-q") ? "" : "Configuration file is valid\n", stderr: "", status: 0 };
   checkDirectories(sections, context);
   const sockets = balancer.listen(process);
   for (const old of machine.processes.filter(({ pid }) => oldPids.includes(pid)))

@@ -1,5 +1,6 @@
 /** The TLS parameters of `bind` and `server` lines (src/ssl_sock.c). */
 import type { Kernel } from "../../../engine/core/kernel.ts";
+import { filesBelow } from "../../../host/fs/wildcards.ts";
 import type { TlsOptions } from "../../../host/tls/client.ts";
 import type { ALERTS } from "../../../host/tls/connection.ts";
 import {
@@ -35,9 +36,7 @@ export function bindTlsOf(
     .map((path) => under(settings.global("crt-base"), path));
   const certificates = (paths.length > 0 ? paths : [given.get("crt-list") ?? `of ${settings.section.name}`])
     .flatMap((path) => {
-      const inside = [...files.keys()].filter(
-        (name) => name.startsWith(path.replace(/\/?$/, "/")) && !/(?:\/|\.key|\.ocsp|\.issuer)$/.test(name),
-      );
+      const inside = filesBelow(files, path).filter((name) => !/\.(?:key|ocsp|issuer)$/.test(name));
       return inside.length > 0 ? inside.sort() : path;
     })
     .map((source) => {

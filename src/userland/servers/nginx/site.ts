@@ -5,9 +5,10 @@
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import { formatRfc1123, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
-import type { HttpHead } from "../../../host/http/http-message.ts";
+import { type HttpHead, headerOf } from "../../../host/http/http-message.ts";
 import type { HttpHandler, HttpReply } from "../../../host/http/http-server.ts";
 import type { Ends } from "../../../host/http/proxy-protocol.ts";
+import { LOAD_HEADER } from "../../../host/observer.ts";
 import { type Coroutine, type Process, work } from "../../../host/process.ts";
 import { tlsOf } from "../../../host/tls/session.ts";
 import { notePlaceholderResponse } from "../placeholder-response.ts";
@@ -257,8 +258,12 @@ class RequestPhases {
         target,
       );
     const reply = yield* this.goTo(target, status);
-    if (changed === "=" || (changed === undefined && target.startsWith("@"))) return reply;
-    const shown = changed === undefined ? status : Number(changed.slice(1));
-    return withStatus(exchange, reply, shown);
+    const keepsStatus = changed === "=" || (changed === undefined && target.startsWith("@"));
+    const shown = keepsStatus ? reply : withStatus(exchange, reply, Number(changed?.slice(1) ?? status));
+    if (status >= 500 && exchange.status < 300 && reply.upstream === undefined) {
+      const request = Number.parseInt(headerOf(exchange.request.headers, LOAD_HEADER) ?? "", 10);
+      exchange.process.machine.observer?.hidError?.(request, status);
+    }
+    return shown;
   }
 }

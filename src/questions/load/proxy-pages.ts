@@ -1,4 +1,4 @@
-/** A load follows no redirect, so a URL that only redirects tells nothing about the application. */
+/** The responses that tell a load nothing about the application: a redirect, and a proxy's page in place of an error. */
 
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 
@@ -19,3 +19,9 @@ export function redirectDoubt(status: number, location = ""): Doubt {
     "load a URL that answers with a status of 2xx",
   );
 }
+
+export const hiddenErrorDoubt = (machine: string, status: number): Doubt =>
+  skipped(
+    `a proxy on ${machine} sends its own page with a status of 2xx in place of the error ${status}, so failed requests count as successes`,
+    "let that error_page return an error status",
+  );
