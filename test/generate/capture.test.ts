@@ -123,6 +123,26 @@ test("reads a capture with any name, and one that ends inside a frame", async ()
   expect((await measure(stackWith(), path)).times["web > db:5432"]).toBe(7);
 });
 
+/** These two captures are of a server that calls PostgreSQL and Redis. */
+const SMALL = stringify({
+  services: {
+    web: { image: "shop/web", ports: ["8000:8000"], environment: BOTH },
+    cache: SERVICES.cache,
+    db: SERVICES.db,
+  },
+});
+
+test("the calls of a request that the capture cuts off are no background traffic", async () => {
+  const { times } = await measure(SMALL, captured("cut-second.pcap"));
+  expect(times).toEqual({ "web > db:5432": 8, "web > cache:6379": 3 });
+});
+
+test("a call that a cache has spared the last request stays unmeasured", async () => {
+  const { times, output } = await measure(SMALL, captured("cached.pcap"));
+  expect(times).toStrictEqual({ "web > db:5432": undefined, "web > cache:6379": 1 });
+  expect(output).toContain("nly an earlier request calls db:5432");
+});
+
 test("rejects a capture without a call, and one without a project", async () => {
   const other = stringify({ services: { web: { image: "shop/web", ports: ["81:81"] } } });
   const { status, stderr } = await measure(other, captured("api.pcap"));

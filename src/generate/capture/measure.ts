@@ -36,6 +36,8 @@ export interface Measurement {
   readonly warnings: readonly string[];
 }
 
+const endsOf = ({ client, server, ports }: Flow): string => `${client} ${server} ${ports[0]}`;
+
 /** Turns that overlap on different connections share their round trips. */
 function totalsOf(matches: readonly Match[], { startNs }: Period, isLeaf: boolean): Totals {
   const turns = matches.flatMap((match) => match.turns);
@@ -111,7 +113,7 @@ class Measurer {
     for (const [call, own] of Map.groupBy(matches, ({ calls }) => (calls.length > 1 ? null : calls[0])))
       if (call === null) this.addAmbiguous(own, request);
       else this.addCall(call, own, request);
-    this.addAbsent(matches, flows);
+    this.addAbsent(matches, flows, request);
     if (request.count === 1 && matches.some(({ flow }) => flow.openedNs !== null))
       this.warnings.push(
         `${path} has only one request, which opens connections. If the program keeps them in a pool, capture two requests`,
@@ -135,7 +137,7 @@ class Measurer {
   }
 
   private addAmbiguous(matches: readonly Match[], period: Period): void {
-    for (const own of groupBy(matches, ({ flow }) => `${flow.client} ${flow.server} ${flow.ports[0]}`)) {
+    for (const own of groupBy(matches, ({ flow }) => endsOf(flow))) {
       const [{ flow, calls }] = own;
       const callers = distinct(calls.map(({ entry }) => entry.from));
       const from = callers.length === 1 ? callers[0] : formatIp(flow.client);
@@ -147,15 +149,24 @@ class Measurer {
     }
   }
 
-  private addAbsent(matches: readonly Match[], flows: readonly Flow[]): void {
+  private addAbsent(matches: readonly Match[], flows: readonly Flow[], { earlier }: CapturedRequest): void {
     const near = new Set(flows.flatMap(({ isClientNear, client }) => (isClientNear ? client : [])));
     const seen = matches.flatMap(
       ({ flow: { client, server: address }, calls: [{ caller, server }, other] }) =>
         other ? [] : [near.has(client) && caller, address !== client && near.has(address) && server],
     );
-    for (const call of this.app.calls)
-      if (seen.includes(call.caller) && !matches.some(({ calls }) => calls.includes(call)))
-        this.absent.add(call.entry);
+    const isMatched = (flow: Flow): boolean => matches.some((one) => endsOf(one.flow) === endsOf(flow));
+    // A cache can spare the last request a call that the application still needs.
+    const spared = earlier.filter((flow) => !isMatched(flow)).flatMap((flow) => this.app.callsOn(flow));
+    for (const call of this.app.calls) {
+      if (!seen.includes(call.caller) || matches.some(({ calls }) => calls.includes(call))) continue;
+      const { from, to } = call.entry;
+      if (!spared.includes(call)) this.absent.add(call.entry);
+      else
+        this.warnings.push(
+          `only an earlier request calls ${to}, so ${from} > ${to} is not measured. Capture two requests that no cache answers`,
+        );
+    }
   }
 
   /** Returns how often the lab calls a workload in one request. `chain` has the workloads that it calls, against cycles. */

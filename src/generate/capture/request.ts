@@ -25,6 +25,8 @@ export interface CapturedRequest extends Period {
   readonly entrance: readonly Turn[];
   /** The turns of each other connection that worked for it. */
   readonly calls: readonly (readonly Turn[])[];
+  /** The connections that worked for its earlier repetitions. */
+  readonly earlier: readonly Flow[];
 }
 
 /** Says what the project expects on the ports of a connection. */
@@ -114,6 +116,19 @@ function repetitionsOf(candidates: readonly Candidate[]): Candidate[] {
   );
 }
 
+/** Returns the periods of a client's requests that the start or the end of the capture has cut. */
+function cutRequestsOf(flows: readonly Flow[], client: number, roles: Roles): Period[] {
+  return flows
+    .filter((flow) => flow.client === client && roles.isEntrance(flow))
+    .flatMap(({ data, openedNs }) => {
+      const [first, last] = [data[0], data.at(-1)!];
+      return [
+        ...(first.isReply && openedNs === null ? [{ startNs: -Infinity, endNs: first.timeNs }] : []),
+        ...(last.isReply ? [] : [{ startNs: last.timeNs, endNs: Infinity }]),
+      ];
+    });
+}
+
 /** Returns null if the capture has no request with a call. */
 export function requestIn(flows: readonly Flow[], roles: Roles): CapturedRequest | null {
   const turns = flows.flatMap((flow) => turnsOf(flow)).sort((a, b) => a.startNs - b.startNs);
@@ -129,7 +144,10 @@ export function requestIn(flows: readonly Flow[], roles: Roles): CapturedRequest
   const { key, startNs, endNs } = repetitions.at(-1)!;
   const period = { startNs, endNs };
   const own = showsEntrance
-    ? entrances.filter((one) => one.key.flow.client === key.flow.client)
+    ? [
+        ...entrances.filter((one) => one.key.flow.client === key.flow.client),
+        ...cutRequestsOf(flows, key.flow.client, roles).filter((one) => !encloses(one, period)),
+      ]
     : repetitions;
   const busy = new Set(own.flatMap((one) => turnsIn(turns, { ...one, endNs: one.endNs + AFTERMATH_NS })));
   const background = new Set(turns.filter((turn) => !busy.has(turn)).map(messageOf));
@@ -142,6 +160,7 @@ export function requestIn(flows: readonly Flow[], roles: Roles): CapturedRequest
   const checks = turnsIn(turns, period).filter((turn) => roles.isEntrance(turn.flow) && isBackground(turn));
   const isOfCheck = (turn: Turn): boolean =>
     isBackground(turn) && checks.some((check) => encloses(check, turn));
+  const isOwn = (turn: Turn): boolean => turn.received > 0 && !isBackground(turn);
   const isEntrance = new Set(entrance.map(({ flow }) => flow));
   return {
     ...period,
@@ -150,6 +169,10 @@ export function requestIn(flows: readonly Flow[], roles: Roles): CapturedRequest
     calls: flows
       .filter((flow) => !isEntrance.has(flow))
       .map((flow) => turnsOf(flow, period).filter((turn) => !isOfCheck(turn)))
-      .filter((some) => some.some((turn) => turn.received > 0 && !isBackground(turn))),
+      .filter((some) => some.some(isOwn)),
+    earlier: repetitions
+      .slice(0, -1)
+      .flatMap((one) => turnsIn(calls, one).filter(isOwn))
+      .map(({ flow }) => flow),
   };
 }

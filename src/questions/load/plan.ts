@@ -82,6 +82,13 @@ export interface LoadPlan {
   readonly maxP99Ns: number | undefined;
 }
 
+const DEFAULT_TIMEOUT_NS = 2 * SEC;
+
+/** A short timeout makes each assertion about failures one about time. */
+export const hasTimeLimit = (plan: LoadPlan): boolean =>
+  (plan.maxP95Ns ?? plan.maxP99Ns) !== undefined ||
+  (plan.timeoutNs < DEFAULT_TIMEOUT_NS && hasAssertion(plan));
+
 export const hasAssertion = ({ maxOutageNs, maxFailed, maxP95Ns, maxP99Ns }: LoadPlan): boolean =>
   (maxOutageNs ?? maxFailed ?? maxP95Ns ?? maxP99Ns) !== undefined;
 
@@ -291,7 +298,7 @@ export function planLoad(
   nameOf: (key: string) => string = flagOf,
 ): LoadPlan {
   const { machine, netns } = parseSender(spec, clientOf(spec, options.from));
-  const { rate = DEFAULT_RATE, timeout: timeoutNs = 2 * SEC } = options;
+  const { rate = DEFAULT_RATE, timeout: timeoutNs = DEFAULT_TIMEOUT_NS } = options;
   const durationNs = durationOf(spec, options, nameOf("duration"));
   const requests = requestsIn(durationNs, rate);
   if (requests > MAX_REQUESTS)

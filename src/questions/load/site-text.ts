@@ -3,7 +3,7 @@
 import { shortList } from "../../util/list-text.ts";
 import { type LoadRun, longestOutageText, runName, staysDown } from "./comparison.ts";
 import { briefText } from "./outlook-text.ts";
-import { eventText, lengthMs, returnText } from "./wording.ts";
+import { eventText, lengthMs, returnText, secondsText } from "./wording.ts";
 
 /** A reaction this close to the end of an outage has ended it. */
 const REACTION_MS = 3000;
@@ -30,7 +30,7 @@ function outageReason({ outages, events, lostServices }: LoadRun): string | unde
 function siteLine(run: LoadRun): string {
   const { outages, withoutData, recovery } = run;
   const length = staysDown(run)
-    ? longestOutageText(run)
+    ? `no recovery within ${secondsText(lengthMs(outages.at(-1)!))}`
     : outages.length === 0
       ? "no outage"
       : `outage of ${longestOutageText(run)}`;

@@ -171,6 +171,7 @@ function missingUnit({ verb, names }: Request, units: Units): ToolOutput | undef
 function* execute(request: Request, context: ToolContext): Coroutine<ToolOutput> {
   const { verb, names, now, quiet } = request;
   const { machine } = context;
+  if (context.files.fileSystem !== machine.files) throw new NotModelledError("the services of a container");
   const dockerd = dockerdOf(machine);
   if (names.length === 0) {
     if (verb === "reset-failed") machine.unitErrors.clear();

@@ -18,7 +18,11 @@ test.each([
     { events: [GOSSIP] },
     "outage of 30.0 s; a1 is off",
   ],
-  [[outage(10, 60)], { obstacles: [unplaced(2)] }, "no recovery; a task of db cannot be scheduled"],
+  [
+    [outage(10, 60)],
+    { obstacles: [unplaced(2)] },
+    "no recovery within 50.0 s; a task of db cannot be scheduled",
+  ],
   [[], { withoutData: ["db"] }, "no outage; the data of db stayed there"],
 ])("the line of a site, case %#", (outages, fields, text) => {
   const runs = [

@@ -4,7 +4,11 @@ import { createLab } from "../../../src/index.ts";
 
 const SITE = "server { listen 80; return 200; }";
 
-function explain(commands: string[], port = 8080, machine = "docker: true") {
+const ROUTES = `http:
+  routers: { web: { rule: "PathPrefix(\`/\`)", service: web } }
+  services: { web: { loadBalancer: { servers: [{ url: "http://127.0.0.1:81" }] } } }`;
+
+function start(commands: string[], machine = "docker: true") {
   const source = `---
 segments: { lan: { subnet: 10.0.0.0/24 } }
 machines: { client: { lan: 10.0.0.1 }, n1: { lan: 10.0.0.2, ${machine} } }
@@ -15,8 +19,11 @@ ${commands.map((command) => `n1$ ${command}`).join("\n")}
 lab$ wait 2s
 ~~~
 `;
-  const lab = createLab({ source, files: { "site.conf": SITE } });
-  const { verdict, doubts } = lab.explain({ from: "client", to: `10.0.0.2:${port}` });
+  return createLab({ source, files: { "site.conf": SITE, "rules/web.yml": ROUTES } });
+}
+
+function explain(commands: string[], port = 8080, machine?: string) {
+  const { verdict, doubts } = start(commands, machine).explain({ from: "client", to: `10.0.0.2:${port}` });
   return `${verdict}${doubts.map(({ what }) => `: ${what}`).join("")}`;
 }
 
@@ -55,4 +62,24 @@ test.each([
 ])("a pod with %s at nginx's templates", (volume, expected) => {
   const pod = `{ apiVersion: v1, kind: Pod, metadata: { name: web }, spec: { volumes: [{ name: conf, ${volume} }], containers: [{ name: web, image: nginx, ports: [{ containerPort: 80, hostPort: 8080 }], volumeMounts: [{ name: conf, mountPath: /etc/nginx/templates }] }] } }`;
   expect(explain([`echo '${pod}' | kubectl apply -f -`], 8080, "kubernetes: true")).toMatch(expected);
+});
+
+test.each([
+  ["errors/503.http", /^undecided: the lab lacks errors\/503.http, /],
+  ["site.conf", /^true$/],
+  ["/etc/haproxy/errors/503.http", /^true$/],
+])("HAProxy with the error file %s", (path, expected) => {
+  const config = String.raw`listen a\nmode http\nbind :8080\nerrorfile 503 ${path}\nserver s 127.0.0.1:81\n`;
+  expect(explain([`printf '${config}' >h.cfg; haproxy -D -f h.cfg`])).toMatch(expected);
+});
+
+test("Traefik reads a directory beside the lab file", () => {
+  const lab = start(["traefik --entrypoints.web.address=:8080 --providers.file.directory=$PWD/rules &"]);
+  expect(lab.explain({ from: "client", command: "curl -fsS 10.0.0.2:8080" }).verdict).toBe("true");
+});
+
+test("a health check that asks a container's init script does not stop the task", () => {
+  const check = "--health-cmd 'service nginx status' --health-interval 1s";
+  const create = `docker service create -d --name web -p 8080:80 ${check} nginx`;
+  expect(explain(["docker swarm init --default-addr-pool 10.200.0.0/16", create, "sleep 10"])).toBe("true");
 });
