@@ -16,8 +16,6 @@ export interface RunningContainer extends TaskContainer {
 /** The callers and servers of a cluster's declared calls. */
 export interface Applications {
   containers(): RunningContainer[];
-  /** Returns the names of the services or workloads, including those without a container. */
-  workloads(): string[];
   failedStarts?(): FailedStart[];
   /** Returns the services that have a host name on any network or in any namespace. */
   servicesCalled(host: string): string[];

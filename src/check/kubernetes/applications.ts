@@ -4,7 +4,7 @@ import { formatIp4 } from "../../engine/wire/address.ts";
 import { labName } from "../../kube/api/kinds.ts";
 import type { Service } from "../../kube/api/schema.ts";
 import type { Store } from "../../kube/api/store.ts";
-import { type Cluster, isWorkload } from "../../kube/cluster.ts";
+import type { Cluster } from "../../kube/cluster.ts";
 import { builtCluster, podContainerOf, selects } from "../../lab/kubernetes/built.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { Applications, RunningContainer } from "../calls/applications.ts";
@@ -42,10 +42,6 @@ export function kubernetesApplications(lab: Lab): Applications | null {
   if (cluster === null) return null;
   return {
     containers: () => containersIn(cluster),
-    workloads: () => [
-      ...cluster.store.list().filter(isWorkload).map(labName),
-      ...cluster.pods.map(({ workloadName }) => workloadName),
-    ],
     servicesCalled: (host) =>
       servicesCalled(cluster.store, host)
         .filter(({ spec }) => spec.selector !== undefined)

@@ -20,6 +20,9 @@ const EQUAL_DATAGRAM_LOAD = 0.998;
 /** A resource that carries less than this fraction of one sender's payload is on the return path. */
 const MAX_ACK_FRACTION = 0.25;
 const MIN_SHARE = 0.01;
+/** Slow start sends more than an initial window in each of so many round trips. */
+const INITIAL_WINDOW_BYTES = 14_000;
+const MIN_DIALOGUE_ROUNDS = 6;
 /** More than the headers of a segment in two tunnels, and of its acknowledgement. Traffic beyond that is not the transfer's. */
 const MAX_HEADER_BYTES = 400;
 
@@ -106,7 +109,7 @@ function bufferCause(sender: SenderLog, full: TcpBuffer, roundTrip: string): Par
     : { machine, label: `${name} of ${machine}`, cause: `${cause} on ${roundTrip}` };
 }
 
-function causeOf(wait: Wait, { senders, drops }: Recording): PartText {
+function causeOf(wait: Wait, idleNs: number, { senders, drops }: Recording): PartText {
   const waitedNs = ({ activities }: SenderLog): number =>
     sum(activities, (one) => (one.wait === wait ? weightOf(one) : 0));
   // A client waits for its handshake, but the slow start is that of the end with the data.
@@ -129,6 +132,9 @@ function causeOf(wait: Wait, { senders, drops }: Recording): PartText {
       cause: `the programs at the ends of the connection of ${shortNamespaceName(ns)}`,
     };
   if (wait === "round-trips") {
+    const rounds = idleNs / Math.max(minRttUs * US, MS);
+    if (rounds > MIN_DIALOGUE_ROUNDS && sum(senders, sentBytes) < rounds * INITIAL_WINDOW_BYTES)
+      return { machine, label: "round trips", cause: `handshakes and exchanges, each with ${roundTrip}` };
     const phase = congestionControl === "bbr" ? "probing" : "slow start from initcwnd";
     return {
       machine,
@@ -200,7 +206,7 @@ export function accountOf(recording: Recording, sinceNs = -Infinity): TimeAccoun
   for (const [wait, idleNs] of idleTimes(recording, steps, (step) => own * (bottleneck?.busyNs[step] ?? 0))) {
     const fraction = queue === undefined ? 0 : queuedFraction(wait, recording, queue.meanNs);
     queuedNs += fraction * idleNs;
-    parts.push({ kind: wait, share: (1 - fraction) * idleNs, ...causeOf(wait, recording) });
+    parts.push({ kind: wait, share: (1 - fraction) * idleNs, ...causeOf(wait, idleNs, recording) });
   }
   if (queue !== undefined)
     parts.push({

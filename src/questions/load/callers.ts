@@ -13,8 +13,6 @@ export const applicationsOf = (lab: Lab): Applications[] =>
 
 const containersOf = (lab: Lab): RunningContainer[] => applicationsOf(lab).flatMap((one) => one.containers());
 
-const workloadsOf = (lab: Lab): string[] => applicationsOf(lab).flatMap((one) => one.workloads());
-
 export class Callers {
   readonly lab: Lab;
   /** Those of the start. A swarm that has lost its manager lists none, although they still run. */
@@ -23,13 +21,11 @@ export class Callers {
   readonly first = new Set<RunningContainer>();
   /** The workloads that have answered on a node without their data. */
   readonly moved = new Set<string>();
-  private readonly initialWorkloads: readonly string[];
   private readonly byServer = new Map<Process, RunningContainer | undefined>();
 
   constructor(lab: Lab) {
     this.lab = lab;
     this.initial = containersOf(lab);
-    this.initialWorkloads = workloadsOf(lab);
   }
 
   /** Notes that a server has got a request or a call, and returns its container. */
@@ -63,26 +59,20 @@ export class Callers {
     return [...moved, ...this.unmadeDoubts()];
   }
 
-  /** A request may depend on a required call whose caller is misspelt, or whose port is unknown. */
+  /** A request may depend on a required call whose port is unknown. */
   private unmadeDoubts(): Doubt[] {
     const required = (this.lab.spec.calls ?? []).filter(
       ({ isOptional, times }) => !isOptional && times !== 0,
     );
-    const known = new Set([...this.initialWorkloads, ...workloadsOf(this.lab)]);
     const reached = new Set(this.byServer.values().map((one) => one?.workload));
-    const doubts = required.flatMap(({ from, host, port }) => {
-      if (!known.has(from))
-        return skipped(
-          `no running cluster has a service or workload named ${from}, so its calls were not made`,
-          "write its full name under `calls`, or remove its entries",
-        );
-      return port === null && reached.has(from)
+    const doubts = required.flatMap(({ from, host, port }) =>
+      port === null && reached.has(from)
         ? skipped(
             `the call from ${from} to ${host} has no port, so it was not made`,
             "add the port under `calls`, or `times: 0`",
           )
-        : [];
-    });
+        : [],
+    );
     return distinct(doubts, ({ what }) => what);
   }
 }

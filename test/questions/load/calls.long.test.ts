@@ -9,12 +9,7 @@ const ROUND_TRIP_MS = 20.4;
 const service = (name: string, node: string, more = "whoami"): string =>
   `n1$ docker service create -d --name ${name} --network app --constraint node.hostname==${node} ${more}`;
 
-function loadOf(
-  calls: object[] | undefined,
-  commands: string[],
-  options: LoadOptions = {},
-  cluster: ClusterOptions = {},
-) {
+function labOf(calls: object[] | undefined, commands: string[], cluster: ClusterOptions = {}) {
   const source = clusterText({
     sites: 2,
     segments: { site2: { latency: "10ms" } },
@@ -22,7 +17,16 @@ function loadOf(
     commands: [...commands, "lab$ wait 20s"],
     ...cluster,
   });
-  const lab = createLab({ source });
+  return createLab({ source });
+}
+
+function loadOf(
+  calls: object[] | undefined,
+  commands: string[],
+  options: LoadOptions = {},
+  cluster: ClusterOptions = {},
+) {
+  const lab = labOf(calls, commands, cluster);
   return {
     ...lab.load({
       url: "http://n1:81/",
@@ -245,6 +249,7 @@ test.each([
 
 test.each([
   [{}, { maxP99: "1s" }, "undecided"],
+  [{}, { maxFailed: 0, timeout: "1s" }, "undecided"],
   [{}, { maxP95: "10ms" }, "false"],
   [{ times: 1 }, { maxP99: "1s" }, "true"],
 ])("with the keys %j across the WAN, the verdict on %j is %s", (keys, limit, verdict) => {
@@ -265,3 +270,37 @@ test.each([
     expect(loadOf(calls, TIERS, { rate: 1, duration: "40s", at, maxOutage: "20s" }).verdict).toBe(verdict);
   },
 );
+
+const explainOf = (call: object, question: object = { command: "curl -fsS n1:81" }) =>
+  labOf([{ from: "shop", to: "db:80", ...call }], TIERS).explain({ from: "client", ...question });
+
+test("a caller that no cluster has leaves a request undecided, but not a connection", () => {
+  const { verdict, doubts } = explainOf({ from: "shp" });
+  expect([verdict, doubts[0].what]).toEqual(["undecided", expect.stringContaining("workload named shp")]);
+  expect(explainOf({ from: "shp" }, { to: "n1:81" }).verdict).toBe("true");
+});
+
+test("explain names the call whose timeout is too short", () => {
+  const [cause] = explainOf({ timeout: "30ms" }).causes;
+  expect(cause.message).toContain("shop > db:80 took longer than its `timeout` of 30 ms");
+});
+
+test("explain takes many small exchanges for no slow start", () => {
+  const text = JSON.stringify(explainOf({ times: 60 }));
+  expect(text).toContain("handshakes and exchanges");
+  expect(text).not.toContain("slow start");
+});
+
+test("the hop to a proxy in another site crosses the WAN", () => {
+  const config = "server { listen 80; location / { proxy_pass http://shop; } }";
+  const proxy = service("proxy", "n2", "-p 82:80 --config src=c,target=/etc/nginx/conf.d/default.conf nginx");
+  const commands = [...TIERS, `n1$ echo '${config}' | docker config create c -`, proxy];
+  const { median } = loadOf([{ from: "shop", to: "api:80" }], commands, { url: "http://n1:82/" });
+  expect([median!, ...median!.spans].map(({ crosses }) => crosses)).toEqual([true, true, undefined]);
+});
+
+test("the connections of requests that queue for a pool are no leak", () => {
+  const calls = [{ from: "shop", to: "db:80", times: 5, pool: 1 }];
+  const options = { rate: 20, duration: "1s", timeout: "5s", keepAlive: true };
+  expect(loadOf(calls, TIERS, options).exhaustions).toEqual([]);
+});
