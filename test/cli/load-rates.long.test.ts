@@ -59,6 +59,12 @@ test("a full link limits a rate at which no request fails, also in the reports",
   expect(read("out.svg")).toContain("Failed requests by rate");
 });
 
+test("undecided rates have not missed their assertions", async () => {
+  write("broken.md", LAB.replace("web$", "pc$ ip route add 10.9.0.0/16 via 1.2.3.4\nweb$"));
+  const { status, text } = await load("--rate 2,4 --max-failed 0", "broken.md");
+  expect([status, text]).toEqual([2, expect.stringContaining("No rate has a decided pass. At 2/s")]);
+});
+
 test.each([
   ["--rate 5", "lab.md", 0, "no figure of the load is more than 5% worse"],
   ["--rate 5,8", "far.md", 1, "8/s worse Latency p50"],

@@ -50,14 +50,16 @@ function conclusionOf(runs: readonly LoadRun[], asserts: boolean): string {
   const lower = steps[best]?.[0];
   const missed = worstFirst(steps[best + 1] ?? []).filter((run) => !isGood(run));
   const below = distinct(runs.flatMap((run) => (run.rate < lower?.rate && !isGood(run) ? run.rate : [])));
+  const isOpen = runs.some(({ verdict }) => verdict === "undecided");
+  const none = isOpen ? "has a decided pass" : asserts ? goal : "was free of failed requests";
   return [
-    lower === undefined
-      ? `No rate ${asserts ? goal : "was free of failed requests"}.`
-      : `The highest rate that ${goal} is ${lower.rate}/s.`,
+    lower === undefined ? `No rate ${none}.` : `The highest rate that ${goal} is ${lower.rate}/s.`,
     missed.length === 0
       ? "No higher one was tried."
       : missText(missed.find(({ verdict }) => verdict === "false") ?? missed[0], lower),
-    ...(below.length > 0 ? [`The lower ${below.join("/s, ")}/s did not.`] : []),
+    ...(below.length > 0
+      ? [`The lower ${below.join("/s, ")}/s did not${isOpen ? ", or is undecided" : ""}.`]
+      : []),
   ].join(" ");
 }
 

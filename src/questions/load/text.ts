@@ -7,11 +7,11 @@ import {
   FULL_TABLES,
   hasTable,
   inTableOrder,
-  isCurve,
   type LoadReport,
   type LoadRun,
   longestOutageText,
   runName,
+  showsP95,
   staysDown,
   worstFirst,
 } from "../../questions/load/comparison.ts";
@@ -175,8 +175,7 @@ export function tableCells(groups: readonly (readonly LoadRun[])[]): string[][] 
   const runs = groups.flat();
   const hasFlows = runs.some((run) => flowsCell(run) !== "");
   const hasReturns = runs.some(({ recovery }) => recovery);
-  const hasP95 = isCurve(runs) || runs.some(({ p95 }) => p95);
-  const ranks = (["p50", "p95", "p99"] as const).filter((key) => hasP95 || key !== "p95");
+  const ranks = (["p50", "p95", "p99"] as const).filter((key) => key !== "p95" || showsP95(runs));
   return [
     [
       runs.every(({ failure }) => failure === null) ? "SET-UP" : "FAILURE",

@@ -206,8 +206,9 @@ export function PathPanel({ view, selection, onGo }: PanelProps) {
         <h3 id="path-title">
           {packet.isReply ? "Reply" : "Request"}: {packet.label}
           <small>
-            {`${connection.source} → ${connection.target}, `}
+            {`${connection.source} ${packet.isReply ? "←" : "→"} ${connection.target}, `}
             packet {index + 1} of {connection.packets.length}
+            {connection.omittedFrames > 0 && " shown"}
             {packet.mark !== "" && `, ${packet.mark}`}
           </small>
         </h3>

@@ -87,7 +87,7 @@ function ConnectionRow({ view, number, isSelected, onSelect }: RowProps) {
         </button>
       </td>
       <td>
-        {from} <span class="ends">{source}</span>
+        {view.data.isReal ? "" : from} <span class="ends">{source}</span>
       </td>
       <td>
         {targetName} <span class="ends">{target}</span>

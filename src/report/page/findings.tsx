@@ -81,7 +81,9 @@ function requestText(report: Report, views: readonly CaptureView[], finding: Fin
   const command = report.commands[finding.command];
   if (command !== undefined) return `${command.machine}$ ${command.text}`;
   const connection = connectionOf(views, finding)!;
-  return `${views[finding.capture].namespaceText(connection.namespace)} -> ${connection.target}`;
+  const view = views[finding.capture];
+  // A real capture shows where a request was first seen, which need not be its sender.
+  return `${view.data.isReal ? connection.source : view.namespaceText(connection.namespace)} -> ${connection.target}`;
 }
 
 interface FindingProps {

@@ -144,8 +144,8 @@ export function Sequence({ view, connection, packet, step, onPacket }: SequenceP
       {shown.length < connection.packets.length && (
         <p class="hint">
           Packets {connection.packets.indexOf(shown[0]) + 1} to{" "}
-          {connection.packets.indexOf(shown.at(-1)!) + 1} of {connection.packets.length}, around the selected
-          packet.
+          {connection.packets.indexOf(shown.at(-1)!) + 1} of {connection.packets.length}
+          {connection.omittedFrames > 0 && " shown"}, around the selected packet.
         </p>
       )}
       <div

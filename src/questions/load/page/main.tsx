@@ -17,6 +17,7 @@ import {
   type LoadRun,
   longestOutageText,
   runName,
+  showsP95,
   staysDown,
   worstFirst,
 } from "../comparison.ts";
@@ -131,6 +132,7 @@ function Runs({
   show(run: LoadRun): void;
 }): JSX.Element {
   const { runs, causes } = report;
+  const ranks = shown.recovery ? [] : showsP95(runs) ? (["p50", "p95"] as const) : (["p50"] as const);
   return (
     <div class="runs">
       <table>
@@ -142,7 +144,11 @@ function Runs({
             </th>
             <th class="number">FAILED</th>
             <th class="number">OUTAGE</th>
-            {!shown.recovery && <th class="number">P50</th>}
+            {ranks.map((rank) => (
+              <th key={rank} class="number">
+                {rank.toUpperCase()}
+              </th>
+            ))}
             <th class="number">{shown.recovery ? "BACK" : "P99"}</th>
             <th>CAUSE</th>
             <th>Failed requests over time</th>
@@ -158,7 +164,11 @@ function Runs({
               </td>
               <td class="number">{run.failed}</td>
               <td class={staysDown(run) ? "number bad" : "number"}>{longestOutageText(run)}</td>
-              {!shown.recovery && <td class="number">{latencyText(run, "p50")}</td>}
+              {ranks.map((rank) => (
+                <td key={rank} class="number">
+                  {latencyText(run, rank)}
+                </td>
+              ))}
               <td class={run.recovery?.state === "lost" ? "number bad" : "number"}>
                 {run.recovery ? returnText(run.recovery) : latencyText(run, "p99")}
               </td>
