@@ -91,7 +91,7 @@ export interface Plan {
   readonly keyNotes?: readonly string[];
   /** What to obtain, or why no plan was found, in sentences. Null if the plan is verified or not needed. */
   readonly advice: string | null;
-  /** Up to three changes that have worked in a trial, but do harm. Absent if there are none. */
+  /** As for `explain`. Absent if there are none. */
   readonly rejected?: readonly Rejection[];
   /** If the plan moves a lab of `new --site` into a tunnel: the command that writes a lab which starts there. */
   readonly freshStart: string | null;
