@@ -59,6 +59,21 @@ test("a full link limits a rate at which no request fails, also in the reports",
   expect(read("out.svg")).toContain("Failed requests by rate");
 });
 
+test("a baseline passes no other query, and no worse figure that chance could explain", async () => {
+  await load("--rate 5 --json size.json");
+  const other = await load("--rate 5 --baseline size.json", "lab.md", "data?size=100");
+  expect(other).toEqual({ status: 2, text: expect.stringContaining("another query") });
+  for (const loss of [1, 8]) write(`loss${loss}.md`, LAB.replace("5ms", `5ms, loss: ${loss}%`));
+  await load("--rate 5 --json loss.json", "loss1.md");
+  expect((await load("--rate 5 --baseline loss.json", "loss1.md")).status).toBe(0);
+  const worse = await load("--rate 5 --baseline loss.json", "loss8.md");
+  expect(worse.text).toMatch(/chance Latency p50.* Undecided: .* whether that is chance/);
+});
+
+test("the congested link is that of the sender", async () => {
+  expect((await load("--rate 30")).text).toContain("The link at eth0 of web is congested");
+});
+
 test("undecided rates have not missed their assertions", async () => {
   write("broken.md", LAB.replace("web$", "pc$ ip route add 10.9.0.0/16 via 1.2.3.4\nweb$"));
   const { status, text } = await load("--rate 2,4 --max-failed 0", "broken.md");

@@ -95,12 +95,17 @@ function figuresOf(run: LoadRun) {
   const { failed, lostAtRandom = 0, recovery, conditions } = run;
   const isLossy = conditions?.links?.some(({ loss }) => loss > 0);
   const byChance = countInterval(lostAtRandom).map((count) => failed - lostAtRandom + count);
+  // With one seed, a lab without random links always gives the same figures.
+  const isRandom = conditions?.links?.some(({ loss, jitterMs, reorder }) => loss + jitterMs + reorder > 0);
   return {
     ...run,
     outageMs: longestMs(run),
     backMs: recovery?.afterMs ?? undefined,
     requestMs: failed === run.sent ? undefined : run.requestMs,
-    intervals: { ...run.intervals, ...(isLossy && { failed: [byChance[0], byChance[1]] as const }) },
+    intervals: {
+      ...(isRandom && run.intervals),
+      ...(isLossy && { failed: [byChance[0], byChance[1]] as const }),
+    },
   };
 }
 
@@ -124,10 +129,19 @@ const loadText = (run: LoadRun): string =>
 
 /** Returns a doubt if the earlier load was another. One that fails from the start ends early. */
 function otherLoadDoubts(pairs: readonly (readonly [LoadRun, LoadRun])[], file: string): Doubt[] {
+  if (pairs.some(([before, now]) => (before.queryHash ?? now.queryHash) !== now.queryHash))
+    return [skipped(`${file} was measured with another query in its URL`, `use the same URL, or ${REMEDY}`)];
   const pair = pairs.find(([before, now]) => !now.failsFromStart && loadText(before) !== loadText(now));
   if (pair === undefined) return [];
   const what = `${file} was measured at ${loadText(pair[0])}, and this run at ${loadText(pair[1])}`;
   return [skipped(what, `use the same --rate and --duration, or ${REMEDY}`)];
+}
+
+function chanceDoubts(changes: readonly Change[], file: string): Doubt[] {
+  const what = `a figure is worse than in ${file}, but too few requests show whether that is chance`;
+  return changes.some(({ isChance, isHigher }) => isChance && isHigher)
+    ? [skipped(what, "use a longer --duration for both runs")]
+    : [];
 }
 
 export function compareLoad(baseline: LoadBaseline, all: readonly LoadRun[], flags: LoadFlags): Compared {
@@ -157,6 +171,11 @@ export function compareLoad(baseline: LoadBaseline, all: readonly LoadRun[], fla
       ),
     ),
     ...baselineText(runs.map(runName), changes, file, tolerance, "the load"),
-    doubts: [...correctionDoubts(changes.flat(), file), ...missing, ...(isChosen ? [] : baseline.doubts)],
+    doubts: [
+      ...correctionDoubts(changes.flat(), file),
+      ...chanceDoubts(changes.flat(), file),
+      ...missing,
+      ...(isChosen ? [] : baseline.doubts),
+    ],
   };
 }

@@ -244,13 +244,18 @@ class SegmentPort extends SwitchPort implements NicPort {
     return this.dev.egress !== null;
   }
 
-  /** The time that the link needs for its queue in the busier direction, including the NIC's qdisc, in ns. */
-  get backlogNs(): number {
+  /** The time that the link needs for the frames that its machine has sent, including the NIC's qdisc, in ns. */
+  get txBacklogNs(): number {
     const { egress } = this.dev;
-    const { options, sim } = this.segment;
+    const { options } = this.segment;
     const bytes = egress instanceof DeviceQueue ? egress.root.backlogBytes : 0;
     const qdiscNs = options.bitsPerSecond === 0 ? 0 : (bytes * 8e9) / options.bitsPerSecond;
-    return Math.max(this.txWaitNs + qdiscNs, this.rx.freeNs - sim.now);
+    return this.txWaitNs + qdiscNs;
+  }
+
+  /** The same for the busier direction. */
+  get backlogNs(): number {
+    return Math.max(this.txBacklogNs, this.rx.freeNs - this.segment.sim.now);
   }
 
   override drop(skb: Skb, reason: DropReason): void {

@@ -12,16 +12,19 @@ export const nicsOf = ({ segments }: Lab): Nics =>
 
 /** A shorter wait in a queue explains no timeout. */
 const LONG_QUEUE_NS = 200 * MS;
+const SAME_QUEUE = 0.8;
 
 /** Finds the link with the longest queue on the path of a connection that lost no packet, if that queue is long. */
 export function congestionFault({ lab, packets }: Failure): Fault | null {
   if (packets.some(({ path }) => path.end !== null && !path.end.byReceiver)) return null;
   const machines = packets.flatMap(({ path }) => path.stops.map(({ at }) => at.machine));
-  const [worst] = [...lab.segments.values()]
+  const ports = [...lab.segments.values()]
     .flatMap(({ ports }) => ports)
     .filter(({ dev }) => machines.includes(dev.ns.kernel.name))
     .sort((a, b) => b.backlogNs - a.backlogNs);
-  if (worst === undefined || worst.backlogNs < LONG_QUEUE_NS) return null;
+  if (ports.length === 0 || ports[0].backlogNs < LONG_QUEUE_NS) return null;
+  // The receiver's link is booked for the frames that still wait at their sender.
+  const worst = ports.find(({ txBacklogNs }) => txBacklogNs >= SAME_QUEUE * ports[0].backlogNs) ?? ports[0];
   const { name } = worst.dev.ns.kernel;
   const wait = `frames wait ${Math.round(worst.backlogNs / MS)} ms in its queue`;
   const message = `The link at ${worst.dev.name} of ${name} is congested: ${wait}`;
