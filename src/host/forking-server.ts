@@ -16,14 +16,7 @@ export function* serveEach(
   try {
     for (;;) {
       const sk = yield* acceptTcp(process, listener);
-      const child = process.machine.spawn(process.comm, process.ns, function* (self) {
-        try {
-          yield* serve(sk, self);
-        } catch (error) {
-          if (!(error instanceof SysError)) throw error;
-        }
-        return 0;
-      });
+      const child = process.machine.spawn(process.comm, process.ns, (self) => runChild(serve, sk, self));
       child.partOf = process;
       passFd(process, child, sk);
       children.add(child);
@@ -32,4 +25,17 @@ export function* serveEach(
   } finally {
     for (const child of children) child.kill(SIGKILL);
   }
+}
+
+function* runChild(
+  serve: (sk: TcpSock, child: Process) => Coroutine<void>,
+  sk: TcpSock,
+  child: Process,
+): Coroutine<number> {
+  try {
+    yield* serve(sk, child);
+  } catch (error) {
+    if (!(error instanceof SysError)) throw error;
+  }
+  return 0;
 }

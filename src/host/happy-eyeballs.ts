@@ -79,16 +79,22 @@ export function tryAddresses(
   deadlineNs: number,
   connect: (addr: IpAddr, turnNs: number) => Coroutine<TcpSock>,
 ): Coroutine<TcpSock> {
-  function* inTurn(family: readonly IpAddr[]): Coroutine<TcpSock> {
-    for (const addr of family.slice(0, -1))
-      try {
-        return yield* connect(addr, Math.ceil((deadlineNs - sim.now) / 2));
-      } catch (error) {
-        if (!(error instanceof SysError) || sim.now >= deadlineNs) throw error;
-      }
-    return yield* connect(family.at(-1)!, Infinity);
-  }
-  return raceFamilies(sim, addrs, CURL_FALLBACK_NS, inTurn);
+  return raceFamilies(sim, addrs, CURL_FALLBACK_NS, (family) => inTurn(sim, family, deadlineNs, connect));
+}
+
+function* inTurn(
+  sim: Sim,
+  family: readonly IpAddr[],
+  deadlineNs: number,
+  connect: (addr: IpAddr, turnNs: number) => Coroutine<TcpSock>,
+): Coroutine<TcpSock> {
+  for (let i = 0; i < family.length - 1; i++)
+    try {
+      return yield* connect(family[i], Math.ceil((deadlineNs - sim.now) / 2));
+    } catch (error) {
+      if (!(error instanceof SysError) || sim.now >= deadlineNs) throw error;
+    }
+  return yield* connect(family.at(-1)!, Infinity);
 }
 
 const GO_FALLBACK_NS = 0.3 * SEC;

@@ -56,33 +56,41 @@ function* serve(balancer: Balancer, listener: Listener, process: Process, client
   yield* (listener.http ? serveRequests : proxyConnection)(session, rest);
 }
 
+/** What the `tcp-request content` rules know of a connection. */
+interface Inspection {
+  traffic: Traffic;
+  received: string;
+  hasWaited: boolean;
+}
+
+function* inspect(client: TcpSock, seen: Inspection, { inspectNs, admits }: TcpRules): Coroutine<boolean> {
+  if (!seen.hasWaited && inspectNs > 0) {
+    const { hello, received } = yield* readGreeting(client, seen.received, inspectNs);
+    Object.assign(seen, { traffic: { ...seen.traffic, hello }, received, hasWaited: true });
+  }
+  return admits(seen.traffic);
+}
+
 /** Proxies a connection in TCP mode. `start` is the data that has been read from the client already. */
 function* proxyConnection(session: Session, start: string): Coroutine<void> {
   const { client, listener, ends, tls } = session;
-  let traffic: Traffic = { ends, tls, hello: null, request: null };
-  let received = start;
-  let hasWaited = false;
-  function* inspect({ inspectNs, admits }: TcpRules): Coroutine<boolean> {
-    if (!hasWaited && inspectNs > 0) {
-      const greeting = yield* readGreeting(client, received, inspectNs);
-      traffic = { ...traffic, hello: greeting.hello };
-      received = greeting.received;
-      hasWaited = true;
-    }
-    return admits(traffic);
-  }
-  if (!(yield* inspect(listener))) return;
-  const pool = listener.route(traffic);
-  meetAll(pool.gaps, traffic);
+  const seen: Inspection = {
+    traffic: { ends, tls, hello: null, request: null },
+    received: start,
+    hasWaited: false,
+  };
+  if (!(yield* inspect(client, seen, listener))) return;
+  const pool = listener.route(seen.traffic);
+  meetAll(pool.gaps, seen.traffic);
   if (pool.http)
     client.ns.kernel.noteMet(
       "an HTTP backend behind a TCP frontend of haproxy",
       "requests pass unchanged",
       "any",
     );
-  if (!(yield* inspect(pool))) return;
-  const stream = new Stream(session, pool, "", traffic);
-  yield* stream.guard(forward(session, stream, received));
+  if (!(yield* inspect(client, seen, pool))) return;
+  const stream = new Stream(session, pool, "", seen.traffic);
+  yield* stream.guard(forward(session, stream, seen.received));
   stream.finish(false);
 }
 
