@@ -44,7 +44,7 @@ const QUERY = {
   family: aChoice(["ipv4", "ipv6"], "examine one IP family (default: those of the sender)"),
   entrance: aText(
     "devices",
-    "probe through these interfaces, such as wg0, and assert --open only there; a dump keeps its others",
+    "probe through these interfaces, such as wg0; assertions cover only these, but --only-open also covers all others of a dump",
   ),
   publicAddress: PUBLIC_ADDRESS,
   all: aSwitch("also list the closed, dropped and rejected ports, and the addresses that nothing serves"),
