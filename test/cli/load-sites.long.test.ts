@@ -55,7 +55,7 @@ it("adds two rows for each site, and changes no other", async () => {
 it("starts with a line for each site, and merges equal rows unless it is verbose", async () => {
   const [brief, full] = [(await load("--sites")).stdout, (await load("--sites -v")).stdout];
   expect(brief).toMatch(
-    /^measured.*\n\nlose west: no outage\.\nlose east: no recovery; the URL leads only to b/,
+    /^measured.*\n\nlose west: no outage\.\nlose east: no recovery within \S+ s; the URL leads only to b/,
   );
   const rows = (text: string) => text.match(/ {2}(?:none|no recovery) {2}/g)!.length;
   expect([rows(brief), rows(full)]).toEqual([2, 14]);
