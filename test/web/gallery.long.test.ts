@@ -15,7 +15,9 @@ import { User } from "./user.ts";
 const LABS = galleryLabs();
 /** The page writes the values of parameters into its own lab file. */
 const WITH_PARAMETERS = LABS.filter(({ work }) => /^parameters:/m.test(work.text));
-const CASES = new Set([...sampled(WITH_PARAMETERS, 4), ...sampled(LABS, 40)]);
+/** A loop of failing requests precedes one that prints its own statuses. */
+const WITH_LOOPS = LABS.filter(({ id }) => id === "snat-ports-exhausted");
+const CASES = new Set([...sampled(WITH_PARAMETERS, 4), ...WITH_LOOPS, ...sampled(LABS, 40)]);
 
 test.each([...CASES])(
   "$id",

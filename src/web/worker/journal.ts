@@ -69,9 +69,12 @@ function mayFail(command: string): string {
 
 /** Reports whether the next command of a machine uses the exit status of this one. */
 const isStatusRead = (journal: readonly JournalEntry[], entry: JournalCommand): boolean =>
-  commandsOf(journal.slice(journal.indexOf(entry) + 1))
-    .find(({ machine, command }) => machine === entry.machine && command !== "")
-    ?.command.includes("$?") === true;
+  // After a separator, `$?` is the status of that line's own command.
+  /^[^;&\n]*\$\?/.test(
+    commandsOf(journal.slice(journal.indexOf(entry) + 1)).find(
+      ({ machine, command }) => machine === entry.machine && command !== "",
+    )?.command ?? "",
+  );
 
 /** Returns the console command, if any, that covers most of a pause. */
 export const skipCommands = (pauseNs: number): string[] =>
