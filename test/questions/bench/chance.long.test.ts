@@ -70,7 +70,7 @@ test.each([
 ])("a random goodput of %i against a baseline of 100", (rate, isWorse, isChance) => {
   const [before, now] = runsOf("a", [100, rate], { loss: 0.01 });
   expect(changesOf(before, now, 5)).toEqual([
-    { isWorse, isChance, text: expect.stringContaining("Goodput") },
+    { isWorse, isChance, isHigher: isChance && rate > 100, text: expect.stringContaining("Goodput") },
   ]);
 });
 
