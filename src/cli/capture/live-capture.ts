@@ -79,10 +79,10 @@ export class LiveCapture implements FrameSink {
   repeaterOf(model: IndexedPacket): Repeater | null {
     const repeat = this.writer.repeaterOf(model);
     if (repeat === null) return null;
-    return (frame) => {
+    return (frames) => {
       if (this.failure !== null) return;
-      if (this.output.isFull) this.droppedFrames++;
-      else repeat(frame);
+      if (this.output.isFull) this.droppedFrames += frames.count;
+      else repeat(frames);
     };
   }
 

@@ -31,6 +31,8 @@ const PAYLOAD_AT = 12;
 const PAYLOAD_BYTES = 13;
 /** As in `PacketTrace`, or 0 outside a cached path. */
 const PAYLOAD_TAG = 14;
+/** The number of frames directly before it that have its trace. Only the first of them stores that. */
+const SAME_TRACE = 15;
 
 const FIRST_CAPACITY = 64;
 /** The head of a long frame has the bytes that routers and NAT change. The rest counts as payload. */
@@ -59,6 +61,8 @@ export class FrameLog implements StoredFrames {
   private words = new Int32Array(FIRST_CAPACITY * WORDS);
   private times = new Float64Array(this.words.buffer);
   private traces = new Array<PacketTrace | null>(FIRST_CAPACITY).fill(null);
+  /** That of the latest frame, until it is released. */
+  private lastTrace: PacketTrace | null = null;
   private readonly buffers = new FrameBuffers();
 
   /** Adds the frame from `off` to the tail of a traced packet. */
@@ -87,7 +91,9 @@ export class FrameLog implements StoredFrames {
   /** Releases the frames before the one with this number. */
   releaseBefore(number: number): void {
     const { traces, mask } = this;
+    if (number < this.count) traces[number & mask] = this.trace(number);
     for (let at = this.first; at < number; at++) traces[at & mask] = null;
+    if (number === this.count) this.lastTrace = null;
     this.first = number;
     this.buffers.releaseBefore(number);
   }
@@ -113,7 +119,7 @@ export class FrameLog implements StoredFrames {
   }
 
   trace(number: number): PacketTrace {
-    return this.traces[number & this.mask]!;
+    return this.traces[Math.max(number - this.field(number, SAME_TRACE), this.first) & this.mask]!;
   }
 
   traceCount(number: number): number {
@@ -166,7 +172,6 @@ export class FrameLog implements StoredFrames {
     const at = (number & this.mask) * WORDS;
     frame.time.set(this.times[at >> 1]);
     frame.number = number;
-    frame.index = words[at + INDEX];
     frame.interfaceId = words[at + TAG] >> 3;
     frame.type = (words[at + TAG] & 7) as PacketType;
     frame.bulkBytes = words[at + BULK_BYTES];
@@ -212,11 +217,14 @@ export class FrameLog implements StoredFrames {
     if (this.count - this.first > this.mask) this.grow();
     const { words, mask, buffers } = this;
     const number = this.count;
-    const previous = this.replaceLast(trace.origin, number);
+    // With one entry, no other log has a frame of the packet.
+    const follows = trace === this.lastTrace && trace.origin.lastFrames!.length === 1;
+    const previous = follows ? trace.origin.lastFrames![0]++ : this.replaceLast(trace.origin, number);
     const at = (number & mask) * WORDS;
     const before = (previous & mask) * WORDS;
     this.count++;
-    this.traces[number & mask] = trace;
+    if (!follows) this.traces[number & mask] = this.lastTrace = trace;
+    words[at + SAME_TRACE] = follows ? words[before + SAME_TRACE] + 1 : 0;
     if (previous !== NO_FRAME) words[before + NEXT] = number - previous;
     words[at + INDEX] = previous === NO_FRAME ? 0 : words[before + INDEX] + 1;
     words[at + NEXT] = 0;

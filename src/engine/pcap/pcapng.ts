@@ -31,6 +31,7 @@ import {
   OPTION_HEADER_BYTES,
   padded,
 } from "./pcapng-format.ts";
+import type { SteadyFrame } from "./steady-packet.ts";
 
 /** Secrets types `TLSK` and `WGKL`: the key log formats of NSS and WireGuard. */
 export const TLS_KEY_LOG = 0x544c534b;
@@ -156,9 +157,7 @@ export class PcapngWriter {
     view.setInt32(start, BLOCK_EPB, true);
     view.setInt32(start + 4, lenBytes, true);
     view.setInt32(start + 8, interfaceId, true);
-    if (nsec !== this.nsec || sec !== this.sec) this.setTime(sec, nsec);
-    view.setInt32(start + 12, this.timeHigh, true);
-    view.setInt32(start + 16, this.timeLow, true);
+    this.writeTime(start, sec, nsec);
     view.setInt32(start + 20, keptBytes, true);
     view.setInt32(start + 24, origLen, true);
     let at = start + EPB_FIXED_BYTES + padded(keptBytes);
@@ -175,14 +174,49 @@ export class PcapngWriter {
     if (packetId !== undefined) {
       view.setInt32(at, optionHeader(OPT_EPB_PACKETID, 8), true);
       if (typeof packetId === "bigint") view.setBigUint64(at + 4, packetId, true);
-      else {
-        view.setInt32(at + 4, packetId, true);
-        view.setInt32(at + 8, (packetId / TWO_32) | 0, true);
-      }
+      else setInt64(view, at + 4, packetId);
       at += 12;
     }
     view.setInt32(at, OPT_END, true);
     view.setInt32(at + 4, lenBytes, true);
+  }
+
+  /** The position of the next block. Positions are valid until the writer is drained. */
+  get position(): number {
+    return this.out.length;
+  }
+
+  /** Returns a copy of the blocks from this position on. */
+  blocksFrom(position: number): Uint8Array {
+    return this.out.bytes.slice(position, this.out.length);
+  }
+
+  removeFrom(position: number): void {
+    this.out.length = position;
+  }
+
+  /** Appends a result of {@link blocksFrom}, and returns its position. */
+  addBlocks(blocks: Uint8Array): number {
+    this.out.copy(blocks, 0, blocks.length);
+    return this.out.length - blocks.length;
+  }
+
+  /**
+   * Puts a frame into the block at `position`, which has a packet ID. Returns the position of the next block, or -1 if the
+   * lengths differ.
+   */
+  replaceFrame(position: number, frame: SteadyFrame, keptBytes: number): number {
+    const { view } = this.out;
+    if (
+      view.getInt32(position + 20, true) !== keptBytes ||
+      view.getInt32(position + 24, true) !== frame.length
+    )
+      return -1;
+    const end = position + view.getInt32(position + 4, true);
+    this.writeTime(position, frame.time.sec, frame.time.nsec);
+    frame.copyTo(this.out, position + EPB_FIXED_BYTES, keptBytes);
+    setInt64(view, end - TRAILER_BYTES - 8, frame.packetId);
+    return end;
   }
 
   /** Removes and returns the next part of the file. The bytes are valid until the next block is added. */
@@ -198,6 +232,12 @@ export class PcapngWriter {
   /** Returns the file written so far. */
   finish(): Uint8Array {
     return this.out.finish();
+  }
+
+  private writeTime(block: number, sec: number, nsec: number): void {
+    if (nsec !== this.nsec || sec !== this.sec) this.setTime(sec, nsec);
+    this.out.view.setInt32(block + 12, this.timeHigh, true);
+    this.out.view.setInt32(block + 16, this.timeLow, true);
   }
 
   /** It multiplies in two halves, which are exact in a double. */
@@ -232,6 +272,11 @@ export class PcapngWriter {
     this.out.copy(value, 0, lenBytes);
     this.out.pad4();
   }
+}
+
+function setInt64(view: DataView, at: number, value: number): void {
+  view.setInt32(at, value, true);
+  view.setInt32(at + 4, (value / TWO_32) | 0, true);
 }
 
 const optionHeader = (code: number, lenBytes: number): number => code | (lenBytes << 16);

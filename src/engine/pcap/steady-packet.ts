@@ -5,8 +5,8 @@ import type { FrameLog } from "./frame-log.ts";
 import { SplitBytes } from "./split-frame.ts";
 import { WallTime } from "./wall-time.ts";
 
-/** Does with a frame what a sink did with that of the model. The frame is valid only during the call. */
-export type Repeater = (frame: SteadyFrame) => void;
+/** Does with some frames what a sink did with those of the model. They are valid only during the call. */
+export type Repeater = (frames: SteadyFrames) => void;
 
 /** The repeater of a sink that has written nothing of the model. */
 export const IGNORE: Repeater = () => {};
@@ -22,23 +22,10 @@ export interface Model {
   readonly repeaters: readonly Repeater[];
 }
 
-export class SteadyPacket {
-  readonly id: number;
-  readonly model: Model;
-
-  constructor(id: number, model: Model) {
-    this.id = id;
-    this.model = model;
-  }
-}
-
 /** A frame of a steady packet. Each feed reads all of them into one such object. */
 export class SteadyFrame extends SplitBytes {
-  /** A repeater may look up the later frames of the packet there. */
   readonly log: FrameLog;
   packetId = 0;
-  /** Its position among the frames of its packet. */
-  index = 0;
   /** As in `IndexedFrame` and `Sighting`. */
   number = 0;
   interfaceId = 0;
@@ -49,5 +36,55 @@ export class SteadyFrame extends SplitBytes {
   constructor(log: FrameLog) {
     super();
     this.log = log;
+  }
+}
+
+/** Frames of a steady packet that no other frame separates. Mostly, they are those of one machine. */
+export class SteadyFrames {
+  readonly model: Model;
+  readonly packetId: number;
+  /** The number of the first. */
+  readonly number: number;
+  /** Their positions among the frames of the packet start at `from`, and end before `to`. */
+  readonly from: number;
+  readonly to: number;
+  private readonly frame: SteadyFrame;
+
+  /** Takes the frame with this number and the position `from`, and those that follow it directly. */
+  constructor(frame: SteadyFrame, model: Model, packetId: number, number: number, from: number) {
+    this.frame = frame;
+    this.model = model;
+    this.packetId = packetId;
+    this.number = number;
+    this.from = from;
+    let last = number;
+    while (frame.log.nextOfPacket(last) === last + 1) last++;
+    this.to = from + last + 1 - number;
+  }
+
+  /** A repeater may look up the later frames of the packet there. */
+  get log(): FrameLog {
+    return this.frame.log;
+  }
+
+  get count(): number {
+    return this.to - this.from;
+  }
+
+  /** The number of the last. */
+  get last(): number {
+    return this.number + this.count - 1;
+  }
+
+  has(index: number): boolean {
+    return index >= this.from && index < this.to;
+  }
+
+  /** Returns the frame at this position in the packet. It is valid until the next call. */
+  at(index: number): SteadyFrame {
+    const { frame } = this;
+    frame.log.read(this.number + index - this.from, frame);
+    frame.packetId = this.packetId;
+    return frame;
   }
 }

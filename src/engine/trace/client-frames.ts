@@ -76,8 +76,9 @@ export class ClientFrames {
     const shown = frames.findIndex((frame) => this.view.shows(frame));
     if (shown < 0) return IGNORE;
     const journey = this.journeyOf(frames);
-    return (frame) => {
-      if (frame.index !== shown) return;
+    return (steady) => {
+      if (!steady.has(shown)) return;
+      const frame = steady.at(shown);
       const { options } = this.withNews(journey, flow!, frame.number, frames[frames.length - 1], null);
       for (let i = 0; i < writers.length; i++) writers[i].repeat(frame, options);
     };

@@ -71,9 +71,9 @@ export class FrameSelection implements FrameSink {
     const key = this.headersOf(frames[0])?.key;
     if (key === undefined) return null;
     let firstOmitted = Number.POSITIVE_INFINITY;
-    return ({ index, log, number, packetId }) => {
+    return ({ from, count, log, number, packetId }) => {
       if (packetId >= firstOmitted) return;
-      if (index === 0) {
+      if (from === 0) {
         const conversation = this.conversations.get(key);
         if (this.heldBytes > MAX_BYTES || conversation === undefined || !this.countsToHead(conversation)) {
           firstOmitted = packetId;
@@ -82,7 +82,7 @@ export class FrameSelection implements FrameSink {
         this.packetIds.set(log.trace(number).origin, packetId);
       }
       this.joined.startBatch();
-      this.hold(log.sighting(number, this.joined));
+      for (let i = 0; i < count; i++) this.hold(log.sighting(number + i, this.joined));
     };
   }
 

@@ -11,7 +11,7 @@ import { withLinkHeader } from "../pcap/link-header.ts";
 import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
 import type { Recorder } from "../pcap/recorder.ts";
 import type { PlacedPacket } from "../pcap/recording.ts";
-import type { Repeater, SteadyFrame } from "../pcap/steady-packet.ts";
+import type { Repeater, SteadyFrames } from "../pcap/steady-packet.ts";
 import { isStray, leadsTo, pathThrough } from "./frame-path.ts";
 import type { CommentedFrames } from "./hop-comments.ts";
 import { arpEndpoints } from "./inner-packet.ts";
@@ -92,20 +92,22 @@ export class PathFrames {
     const tunnelled = shown
       .filter(({ form }) => form!.showsTunnel)
       .map(({ frame, leg }) => ({ index: frames.indexOf(frame), key: leg!.key }));
-    return (frame) => {
-      if (frame.index === 0)
+    return (steady) => {
+      if (steady.from === 0)
         for (let i = 0; i < tunnelled.length; i++)
-          this.noteInTunnel(tunnelled[i].key, frame, tunnelled[i].index);
-      const options = comments[frame.index];
-      if (options !== null) {
+          this.noteInTunnel(tunnelled[i].key, steady, tunnelled[i].index);
+      for (let i = steady.from; i < steady.to; i++) {
+        const options = comments[i];
+        if (options === null) continue;
+        const frame = steady.at(i);
         this.writeRowsBefore(frame.number, writer);
         writer.repeat(frame, options);
       }
-      this.last = frame.number;
+      this.last = steady.last;
     };
   }
 
-  private noteInTunnel(key: string, first: SteadyFrame, index: number): void {
+  private noteInTunnel(key: string, first: SteadyFrames, index: number): void {
     const { log } = first;
     let { number } = first;
     for (let i = 0; i < index; i++) number = log.nextOfPacket(number);

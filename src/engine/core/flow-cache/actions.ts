@@ -8,7 +8,7 @@ import { DOUBLE } from "../../../util/double.ts";
 import type { Kernel } from "../kernel.ts";
 import type { BatchTap, NetDevice, Tap } from "../net-device.ts";
 import type { PacketType, Skb } from "../skb.ts";
-import type { TraceNote } from "./capture-template.ts";
+import type { StoredNote } from "./capture-template.ts";
 import { EndState } from "./end-state.ts";
 import { FrameShape } from "./headers.ts";
 import type { FlowOwner, OwnerTable } from "./table.ts";
@@ -264,7 +264,7 @@ export class FlowActions {
   /** Whether the packets carry a trace. */
   isTraced = false;
   /** The trace notes of the newest flow, which the next one can share. */
-  latestNotes: readonly TraceNote[] = [];
+  latestNotes: readonly StoredNote[] = [];
   /** What the path adds to `PacketTrace.rulesEvaluated`. */
   rulesEvaluated = 0;
   /** Whether the packets are captured or traced. If so, each flow has a `CaptureTemplate`. */

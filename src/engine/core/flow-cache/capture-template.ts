@@ -18,20 +18,26 @@ export interface TraceNote {
   readonly leg: number;
 }
 
+/** A stored note. A replay reads only this object unless the record has counters. */
+export interface StoredNote extends TraceNote {
+  readonly isCounted: boolean;
+}
+
 function copyRecord({ kind, a, b, ref, mark }: TraceRecord, packets: number, bytes: number): TraceRecord {
   return { kind, a, b, ref, packets, bytes, mark };
 }
 
 /** Copies a note with its record. Replayed packets share that, so it must not be the recorded packet's own. */
-function copyNote({ record, effects, taps, leg }: TraceNote): TraceNote {
-  return { record: copyRecord(record, record.packets, record.bytes), effects, taps, leg };
+function copyNote({ record, effects, taps, leg }: TraceNote): StoredNote {
+  const isCounted = record.packets !== 0 || counterOf(record) !== undefined;
+  return { record: copyRecord(record, record.packets, record.bytes), effects, taps, leg, isCounted };
 }
 
 /**
  * Copies the notes of a flow, but reuses those that another flow of its path has too. Only translations differ, so the
  * notes of many flows stay in the processor's cache.
  */
-export function copyNotes(notes: readonly TraceNote[], others: readonly TraceNote[]): TraceNote[] {
+export function copyNotes(notes: readonly TraceNote[], others: readonly StoredNote[]): StoredNote[] {
   return notes.map((note, i) =>
     i < others.length && isSameNote(note, others[i]) ? others[i] : copyNote(note),
   );
@@ -62,13 +68,16 @@ export interface CaptureTemplate {
   readonly start: number;
   /** The number assigned by the `BatchTap`, or -1 before its first use. */
   number: number;
-  readonly notes: readonly TraceNote[];
+  readonly notes: readonly StoredNote[];
 }
 
 /** The `ref` of a TRACE_NFT_RULE. It names its counter, which may be anywhere in the rule. */
 interface CountedStep {
   readonly counter: { readonly packets: number; readonly bytes: number } | undefined;
 }
+
+const counterOf = ({ kind, ref }: TraceRecord): CountedStep["counter"] =>
+  kind === TRACE_NFT_RULE ? (ref as CountedStep).counter : undefined;
 
 /** An iptables table. A trace record that includes counters directly follows the effect that updates them. */
 interface RuleCounters {
@@ -90,8 +99,8 @@ export function replayTaps(actions: FlowActions, template: CaptureTemplate, skb:
     if (from < to) actions.batchTap.packet(template, from, to, skb);
     return;
   }
-  let next = 0;
-  while (next < notes.length && notes[next].leg < leg) next++;
+  const { trace } = skb;
+  let next = leg === 0 || !actions.isTraced ? 0 : trace!.nextNote;
   let counted = actions.firstEffect(leg);
   for (let i = from; i < to; i++) {
     const { dev, tap, outgoing, pktType, shape } = taps[i];
@@ -103,22 +112,29 @@ export function replayTaps(actions: FlowActions, template: CaptureTemplate, skb:
   }
   for (; next < notes.length && notes[next].leg === leg; next++)
     counted = replayNote(actions, notes[next], counted, skb);
-  if (actions.isTraced) actions.applyNow(counted, actions.firstEffect(leg + 1), skb);
+  if (!actions.isTraced) return;
+  trace!.nextNote = next;
+  actions.applyNow(counted, actions.firstEffect(leg + 1), skb);
 }
 
 /**
  * Adds a note's record to the packet's trace, and returns the index of the first effect that has not been applied.
  * A copy of a packet gets a new record, because captures compare records to find where it was made.
  */
-function replayNote(actions: FlowActions, { record, effects }: TraceNote, counted: number, skb: Skb): number {
+function replayNote(
+  actions: FlowActions,
+  { record, effects, isCounted }: StoredNote,
+  counted: number,
+  skb: Skb,
+): number {
   const trace = skb.trace!;
-  const counter = record.kind === TRACE_NFT_RULE ? (record.ref as CountedStep).counter : undefined;
-  if (counter === undefined && record.packets === 0) {
+  if (!isCounted) {
     trace.records.push(trace.parent === null ? record : copyRecord(record, 0, 0));
     return counted;
   }
   // The counters include this packet.
   actions.applyNow(counted, effects, skb);
+  const counter = counterOf(record);
   if (counter !== undefined) trace.records.push(copyRecord(record, counter.packets, counter.bytes));
   else {
     const { counters } = actions.effects.targets[effects - 1] as RuleCounters;
