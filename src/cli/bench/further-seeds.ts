@@ -14,7 +14,7 @@ export async function furtherRuns(
   setUps: readonly SetUp[],
   results: readonly ExactResult[],
   limits: Limits,
-  threads: number,
+  threads: number | null,
   terminal: Terminal,
 ): Promise<{ runs: BenchRun[]; notes: string[] }> {
   const working = (some: readonly ExactResult[]): BenchRun[] =>

@@ -1,6 +1,5 @@
 /** Types, options and helpers that the command definitions share. */
 
-import { availableParallelism } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { parseValue } from "../../lab/file/value-range.ts";
@@ -55,7 +54,7 @@ const MAX_THREADS = 256;
 export function jobsOption(): Option {
   return new Option("--jobs <n>", "number of threads")
     .argParser(integerUpTo(MAX_THREADS))
-    .default(availableParallelism(), "one per core");
+    .default(null, "up to one per core");
 }
 
 /** Returns the `--seed` option. */

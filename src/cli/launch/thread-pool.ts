@@ -82,24 +82,47 @@ export async function closeWarmPool(): Promise<void> {
   warmPool = null;
 }
 
-/** Returns the number of threads that {@link runJobs} uses. A single one is the main thread. */
-const threadCount = (jobs: number, maxThreads: number): number =>
-  Math.min(jobs, maxThreads, availableParallelism());
+/** A new thread spends seconds on optimising the engine again, which V8 does on a further core. */
+const CORES_FOR_EARLY_THREADS = 4;
+/** With fewer cores, threads gain only if the remaining jobs take this long. */
+const THREADS_GAIN_MS = 20_000;
 
 /**
- * Runs all jobs, on at most `maxThreads` threads and one per core. The results, standard error and the first error are
- * those of running them in order. No thread is busy afterwards, so the caller can measure CPU time.
+ * Runs all jobs, on at most `maxThreads` threads and one per core. Without that number, threads start only where they gain.
+ * The results, standard error and the first error are those of running the jobs in order. No thread is busy afterwards, so
+ * the caller can measure CPU time.
  */
 export async function runJobs<Job, Result>(
   task: Task<Job, Result>,
   jobs: readonly Job[],
-  maxThreads: number,
+  maxThreads: number | null,
   terminal: TaskTerminal,
 ): Promise<Result[]> {
-  const threads = threadCount(jobs.length, maxThreads);
+  const cores = availableParallelism();
   const progressOf = (index: number) => jobProgress(terminal, index, jobs.length);
-  // A new thread spends seconds on optimising the engine again.
-  if (threads <= 1) return jobs.map((job, i) => task.run(job, { ...terminal, progress: progressOf(i) }));
+  const results: Result[] = [];
+  // Under `--watch`, the threads stay warm.
+  let gains = maxThreads !== null || cores >= CORES_FOR_EARLY_THREADS || IS_WATCHED;
+  for (const [i, job] of jobs.entries()) {
+    const threads = Math.min(jobs.length - i, maxThreads ?? cores, cores);
+    if (threads > 1 && gains)
+      return results.concat(
+        await onThreads(task, jobs.slice(i), threads, terminal, (k) => progressOf(i + k)),
+      );
+    const startMs = performance.now();
+    results.push(task.run(job, { ...terminal, progress: progressOf(i) }));
+    gains = (performance.now() - startMs) * (jobs.length - results.length) >= THREADS_GAIN_MS;
+  }
+  return results;
+}
+
+async function onThreads<Job, Result>(
+  task: Task<Job, Result>,
+  jobs: readonly Job[],
+  threads: number,
+  terminal: TaskTerminal,
+  progressOf: (index: number) => (text: string) => void,
+): Promise<Result[]> {
   if (warmPool !== null && warmPool.threads < threads) await closeWarmPool();
   const pool = warmPool ?? new ThreadPool(threads);
   warmPool = null;

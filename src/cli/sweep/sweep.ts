@@ -1,6 +1,7 @@
 /** `meshwire sweep`: runs the grid of a lab file, a bisection or a shrink, and writes the results. */
 
 import { existsSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { basename, join } from "node:path";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { loadLabFile } from "../../lab/file/load.ts";
@@ -51,7 +52,7 @@ import { ThreadExecutor } from "./thread-executor.ts";
 
 export interface SweepFlags {
   readonly out?: string;
-  readonly jobs: number;
+  readonly jobs: number | null;
   readonly set?: Readonly<Record<string, string>>;
   readonly seed?: number;
   readonly shard?: Shard;
@@ -104,7 +105,8 @@ async function openExecutor(
   { queue, jobs, timeout, memory }: SweepFlags,
   terminal: Terminal,
 ): Promise<Executor> {
-  if (queue === undefined) return new ThreadExecutor(jobs, { timeoutSec: timeout, memoryMb: memory });
+  if (queue === undefined)
+    return new ThreadExecutor(jobs ?? availableParallelism(), { timeoutSec: timeout, memoryMb: memory });
   return new QueueExecutor(await connectQueue(queue, terminal), timeout, terminal);
 }
 
