@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { NOISY_NOTE } from "../../src/cli/bench/comparison.ts";
 import type { CommonKeys } from "../../src/questions/question.ts";
 import { meshwire } from "../cli/in-process.ts";
 import { QUIET } from "../package/browser.ts";
@@ -83,7 +84,9 @@ describe("in a browser", requires("chromium"), () => {
     const { stdout, stderr } = await meshwire(directory, [...words, ...output, "--json", "-"]);
     const { verdict, doubts, notes }: CommonKeys = JSON.parse(stdout);
     await page.goto(pathToFileURL(join(directory, "out", report)).href);
-    const sentences = [...doubts.flatMap(({ what, remedy }) => [what, remedy]), ...notes].map(letters);
+    // Reports omit this note, which appears only on a busy computer.
+    const shown = notes.filter((note) => !note.startsWith(NOISY_NOTE));
+    const sentences = [...doubts.flatMap(({ what, remedy }) => [what, remedy]), ...shown].map(letters);
     return { verdict, sentences, terminal: letters(stderr) };
   }
 
