@@ -31,12 +31,12 @@ test.each(withFurther([9], [3, 6]))("TCP and UDP in lab %i with a small MTU", OP
 });
 
 // 18 reuses the IDs of lost fragments, 7005 has a queue of 20 packets, and in 8131 BBR pauses just after the count.
-test.each(withFurther([8131], [18, 7005]))("TCP up to 100 Mbit/s in lab %i", OPTIONS, (seed) => {
+test.each(withFurther([18, 8131], [7005]))("TCP up to 100 Mbit/s in lab %i", OPTIONS, (seed) => {
   expectEqual(compareTcp(generateLab(seed, [2, 5, 10, 20, 50, 100])));
 });
 
 // The send buffer limits 108, CoDel slows the start of BBR in 7101, 7106 has cycles of 44 s, and 7107 fills its link in bursts.
-test.each(withFurther([104], [103, 107, 108, 7101, 7106, 7107]))(
+test.each(withFurther([104, 108], [103, 107, 7101, 7106, 7107]))(
   "TCP above 100 Mbit/s in lab %i",
   OPTIONS,
   (seed) => {
